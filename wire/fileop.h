@@ -92,6 +92,7 @@ enum {
 	READ_STORE = 1 << 0,   /* the content goes into pages that processes may store into; TOKEN_STORE is wanted for them */
 	READ_RENEWED = 1 << 1, /* the sender's kernel has no page of the file from before its last loss of TOKEN_STORE */
 	READ_PARTS = 1 << 2,   /* the sender can fetch objects from data volumes itself */
+	READ_AHEAD = 1 << 3,   /* it reads the file in order */
 };
 
 /* tokens and dir_tokens: what the client may cache until a revoke of the same bits */
@@ -107,6 +108,7 @@ enum {
 enum {
 	SHIP_LAST = 1 << 0,    /* the tenure ends with it; such a ship has only handovers */
 	SHIP_GUESSED = 1 << 1, /* its handovers may name inodes that are not the tenure's: those do not count */
+	SHIP_COMING = 1 << 2, /* no ship: it only says that the next one waits for its object */
 };
 
 /* handover.flags */

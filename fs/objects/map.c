@@ -172,6 +172,18 @@ int map_locate(const struct fs_view *view, uint64_t ino, const struct map_row *r
 	return 0;
 }
 
+int map_check(const struct fs_view *view, uint64_t ino, uint64_t off, uint64_t len)
+{
+	const uint64_t end = off + len;
+	MAP_ROWS(rows);
+	int r = map_list(view, ino, off, end, SIZE_MAX, &rows);
+
+	for (size_t i = 0; !r && i < rows.nr; off = rows.v[i++].end)
+		if (off < rows.v[i].off)
+			r = view->disk->check(view->files, ino, off, rows.v[i].off - off);
+	return r < 0 || off >= end ? r : view->disk->check(view->files, ino, off, end - off);
+}
+
 int map_read_hidden(const struct fs_view *view, uint64_t ino, void *buf, size_t len, uint64_t off)
 {
 	ssize_t n = len ? view->read(view->files, ino, buf, len, off) : 0;

@@ -78,6 +78,8 @@ uint64_t map_absent_bytes(const struct fs_view *view, uint64_t ino, uint64_t off
 /* Where the bytes of an object's ROW are now. -EIO: the catalog has lost the object. */
 int map_locate(const struct fs_view *view, uint64_t ino, const struct map_row *row,
 	       struct wire_object_part *ret_part);
+/* As view->disk->check(), for the bytes that no row hides. */
+int map_check(const struct fs_view *view, uint64_t ino, uint64_t off, uint64_t len);
 /* What the backing file itself has, with zeros behind its end. 0 or -errno. */
 int map_read_hidden(const struct fs_view *view, uint64_t ino, void *buf, size_t len, uint64_t off);
 /* The file's bytes. 0 or -errno. With -EREMOTE, view->fetch has been asked for all that is missing.

@@ -151,7 +151,7 @@ int content_copy(struct op_env *env, const struct inode *from, uint64_t from_off
 
 	/* To be found out before the record is made: a copy that cannot apply it is lost. */
 	if (!r && have < len && env->view->disk)
-		r = env->view->disk->check(env->view->files, from->ino, from_off + have, len - have);
+		r = map_check(env->view, from->ino, from_off + have, len - have);
 	if (!r)
 		r = put(env, in, bytes, have, len, off, txn);
 	return r < 0 || have == len ? r : txn_copy(txn, in->ino, off + have, from->ino, from_off + have, len - have);
@@ -196,7 +196,7 @@ int content_reserve(struct op_env *env, struct inode *in, uint64_t off, uint64_t
 		r = begin_file(env, in);
 	if (has_head(in) && off < CONTENT_HEAD)
 		off = CONTENT_HEAD;
-	if (!r && off < end)
+	if (!r && off < end && !env->reserves_nothing)
 		r = txn_reserve(txn, in->ino, off, end - off);
 	if (end > in->size)
 		in->size = end;
@@ -214,7 +214,7 @@ int content_reserve_beyond(struct op_env *env, struct inode *in, uint64_t end, s
 	end = in->reserved_end * BLOCK_SIZE;
 	r = !has_file(in) && end > CONTENT_HEAD ? begin_file(env, in) : 0;
 	off += in_head(in, off, end - off);
-	return !r && off < end ? txn_reserve(txn, in->ino, off, end - off) : r;
+	return !r && off < end && !env->reserves_nothing ? txn_reserve(txn, in->ino, off, end - off) : r;
 }
 
 static int punch_head(struct op_env *env, struct inode *in, size_t off, size_t len, struct txn *txn)
@@ -285,6 +285,12 @@ static int next_blocks(const struct fs_view *view, const struct inode *in, uint6
 		if (r != -ENOENT)
 			return r;
 		off = CONTENT_HEAD;
+	}
+	/* The backing file has holes where the objects are. */
+	if (map_overlaps(view, in->ino, off, in->size)) {
+		*ret_first = off / BLOCK_SIZE;
+		*ret_end = blocks_of(in->size);
+		return 0;
 	}
 	r = has_file(in) ? view->disk->seek(view->files, in->ino, off, false, &off) : -ENXIO;
 	if (!r)

@@ -35,6 +35,7 @@ struct op_env {
 	struct {
 		uint64_t total, free;
 	} spread; /* what its data volumes can take; zeros: it does not spread */
+	bool reserves_nothing; /* A fallocate sets it: its blocks count, and get no disk space. */
 	const struct snapshot_table *snapshots; /* NULL: there has never been one. */
 	struct counting *counting; /* NULL: the quota rows have all inodes (counting.h). */
 	uint8_t tree_percent;	 /* At least so much of the trees is counted, for quota_list. */

@@ -8,11 +8,12 @@
 #include "fs/inode/blocks.h"
 #include "fs/inode/caller.h"
 #include "fs/inode/xattr.h"
+#include "fs/objects/map.h"
 #include "fs/ops/content.h"
 #include "fs/ops/op_impl.h"
 
 /* In one record: the loop stands still for that, here and at the members. */
-enum { COPY_MAX = CHANGE_BYTES_MAX };
+enum { COPY_MAX = CHANGE_BYTES_MAX, SHARE_MAX = 256 << 20 };
 
 /* What a read of anything but a regular file answers. */
 static int load_file(struct op_env *env, uint64_t ino, struct inode *ret_inode)
@@ -53,6 +54,33 @@ int op_may_write(struct op_env *env, const struct msg_may_write_req *req, struct
 	return r < 0 || req->flags & MAY_WRITE_TO_RUN ? r : check_flags(&in, req->flags & WRITE_APPEND);
 }
 
+/* 1: the reply has the parts, because all LEN bytes are on data volumes. 0: they are not. */
+static int list_parts(struct op_env *env, const struct inode *in, const struct msg_read_req *req, size_t len, struct msg_read_rep *rep)
+{
+	enum { PARTS_MAX = 256, AHEAD_BYTES = 64 << 20 };
+	const uint64_t end = req->off + len;
+	struct wire_object_part part;
+	uint64_t covered = req->off;
+	MAP_ROWS(rows);
+	int r;
+
+	if (!(req->flags & READ_PARTS) || !map_overlaps(env->view, in->ino, req->off, req->off + 1))
+		return 0;
+	r = map_list(env->view, in->ino, req->off, req->flags & READ_AHEAD ? end + AHEAD_BYTES : end, PARTS_MAX, &rows);
+	for (size_t i = 0; !r && i < rows.nr && (covered >= end || rows.v[i].off <= covered); i++) {
+		if (rows.v[i].kind != MAP_OBJECT || map_locate(env->view, in->ino, &rows.v[i], &part) < 0 || part.object.place & PLACE_TIER)
+			continue;
+		r = wire_put_object_part(env->scratch, &part);
+		covered = rows.v[i].end;
+	}
+	if (r < 0 || covered < end) {
+		env->scratch->len = 0;
+		return r;
+	}
+	*rep = (struct msg_read_rep){ .parts = op_scratch(env), .size = in->size, .change = in->change, .ctime = in->ctime };
+	return 1;
+}
+
 int op_read(struct op_env *env, const struct msg_read_req *req, struct msg_read_rep *rep)
 {
 	size_t len = req->len < WIRE_BLOB_MAX ? req->len : WIRE_BLOB_MAX;
@@ -66,6 +94,9 @@ int op_read(struct op_env *env, const struct msg_read_req *req, struct msg_read_
 		return 0;
 	if (len > in.size - req->off)
 		len = (size_t)(in.size - req->off);
+	r = len ? list_parts(env, &in, req, len, rep) : 0;
+	if (r)
+		return MIN(r, 0);
 	buf = wire_reserve(env->scratch, len);
 	if (!buf)
 		return env->scratch->err;
@@ -177,6 +208,9 @@ int op_write(struct op_env *env, const struct msg_write_req *req, struct msg_wri
 		if (r < 0)
 			return r;
 		take_room(env, &before, &in, len);
+		/* Bytes that replace those of an object go into the map and into the backing file. */
+		if (in.layout != INODE_INLINE && off < before.size && map_overlaps(env->view, in.ino, off, off + len))
+			env->room.taken = 2 * len + ROOM_META;
 		save_written(env, &in, &req->cred, req->flags & WRITE_KILL_PRIV, txn);
 	}
 	rep->written = req->flags & WRITE_PAGES ? req->data.len : (uint32_t)len;
@@ -190,6 +224,15 @@ int op_fsync(struct op_env *env, const struct msg_fsync_req *req, struct msg_fsy
 
 	(void)rep;
 	return req->ino ? inode_load(env->view, req->ino, &in) : 0;
+}
+
+/* Objects cannot be reserved. A range that would crowd the filesystem's own disks only counts for quota. */
+static bool is_for_data_volumes(struct op_env *env, uint64_t len)
+{
+	struct room_left left;
+
+	return env->spread.total && len > OBJECT_SIZE_MAX && !room_space(&env->room, env->view, &left) && len > left.users / 4 &&
+	       env->spread.free > left.users;
 }
 
 /*
@@ -206,7 +249,8 @@ static int reserve(struct op_env *env, struct inode *in, const struct msg_falloc
 	/* Programs of a lower level would not count those blocks. */
 	if (beyond && env->level < FILEOP_LEVEL_POSIX)
 		return -EOPNOTSUPP;
-	if (len && env->view->disk && env->view->disk->is_scattered(env->view->files, in->ino, off, off + len))
+	env->reserves_nothing = is_for_data_volumes(env, req->len);
+	if (len && !env->reserves_nothing && env->view->disk && env->view->disk->is_scattered(env->view->files, in->ino, off, off + len))
 		return -EOPNOTSUPP;
 	if (len)
 		r = (req->mode & FALLOC_FL_ZERO_RANGE ? content_zero : content_reserve)(env, in, off, len, txn);
@@ -214,6 +258,11 @@ static int reserve(struct op_env *env, struct inode *in, const struct msg_falloc
 		r = content_reserve_beyond(env, in, off + req->len, txn);
 	if (len || beyond)
 		take_room(env, &before, in, in->flags & INODE_COUNTED || beyond ? (inode_blocks(in) - inode_blocks(&before)) * BLOCK_SIZE : len);
+	if (!r && env->reserves_nothing) {
+		r = env->room.taken > env->spread.free ? -ENOSPC : 0;
+		env->room.taken = ROOM_META;
+		in->flags |= INODE_SHARES; /* so that later writes ask for room */
+	}
 	return r;
 }
 
@@ -256,6 +305,7 @@ struct copying {
 	struct inode from, to;
 	uint64_t from_off, off, len;
 	bool hole;
+	bool is_shared; /* The source has all of it in objects, so the target only gets rows. */
 };
 
 /* So much as one record does: all of it data, or all a hole. */
@@ -268,9 +318,12 @@ static int cut_piece(struct op_env *env, struct copying *c)
 	if (!r && !c->hole)
 		r = blocks_seek(env->view, &c->from, c->from_off, true, &end);
 	c->len = MIN(c->len, end - c->from_off);
-	if (!c->hole)
-		c->len = MIN(c->len, COPY_MAX);
-	return r == -ENXIO ? 0 : r;
+	if (r < 0 || c->hole)
+		return r == -ENXIO ? 0 : r;
+	r = map_stretch(env->view, c->from.ino, c->from_off, c->from_off + MIN(c->len, SHARE_MAX), &end);
+	c->is_shared = r > 0;
+	c->len = MIN(end - c->from_off, c->is_shared && !env->undo ? SHARE_MAX : COPY_MAX);
+	return MIN(r, 0);
 }
 
 /* Up to the end of the target, or from there on. */
@@ -302,6 +355,8 @@ static int copy_data(struct op_env *env, struct copying *c, struct txn *txn)
 	if (!r)
 		note_sharing(env, c, txn);
 	take_room(env, &before, &c->to, c->len);
+	if (c->is_shared || map_overlaps(env->view, c->to.ino, c->off, c->off + c->len))
+		env->room.taken = ROOM_META + (c->is_shared ? 0 : c->len);
 	return r;
 }
 

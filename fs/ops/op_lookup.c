@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* lookup, getattr, readlink, statfs. */
+#include "fs/objects/space.h"
 #include "fs/ops/op_impl.h"
+
+#include <sys/param.h>
 
 int op_lookup(struct op_env *env, const struct msg_lookup_req *req, struct msg_lookup_rep *rep)
 {
@@ -79,6 +82,18 @@ static int clip_to_tree(struct op_env *env, uint64_t ino, struct msg_statfs_rep 
 	return 0;
 }
 
+/* The data volumes share disks with the filesystem's own replicas, to which they leave a reserve. */
+static void add_data_volumes(const struct op_env *env, const struct room_left *left, struct msg_statfs_rep *rep)
+{
+	const uint64_t own = MIN(left->free, space_reserve(left->total)), roots = rep->bfree - rep->bavail;
+
+	if (!env->spread.total)
+		return;
+	rep->bfree = MAX(rep->bfree, (env->spread.free + own) / rep->bsize);
+	rep->bavail = rep->bfree - roots;
+	rep->blocks = rep->bfree + (env->spread.total - env->spread.free) / rep->bsize;
+}
+
 int op_statfs(struct op_env *env, const struct msg_statfs_req *req, struct msg_statfs_rep *rep)
 {
 	struct room_left left;
@@ -92,6 +107,7 @@ int op_statfs(struct op_env *env, const struct msg_statfs_req *req, struct msg_s
 	rep->bavail = left.users / rep->bsize;
 	/* Inodes take only space, so there can be as many as there is space for. */
 	rep->ffree = rep->bfree;
+	add_data_volumes(env, &left, rep);
 	rep->files = env->view->counters.nr_inodes + rep->ffree;
 	rep->namelen = WIRE_NAME_MAX;
 	return clip_to_tree(env, req->ino, rep);

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "fs/inode/dentry.h"
+#include "fs/objects/object.h"
 #include "fs/ops/own.h"
 #include "fs/kv/store_keys.h"
 
@@ -103,6 +104,9 @@ static int unload_inode(struct unloading *u, uint64_t ino, const struct batch_it
 	/* The mount does not know which record will have its changes, and leaves the stamp of changed contents empty. */
 	if (S_ISREG(in.mode) && !in.stamp.lsn)
 		in.stamp = u->env->pos;
+	/* The primary may have moved contents meanwhile. */
+	else if (!is_new)
+		in.stamp = old.stamp;
 	inode_save(u->txn, &in);
 	return 0;
 }
@@ -204,6 +208,22 @@ static int unload_extents(struct unloading *u)
 	return r < 0 || !extents->len ? r : wire_put_bytes(&u->txn->extents, extents->p, extents->len);
 }
 
+/* The sweep spares an unreferenced object only while its writer's delegation lives. */
+static int unload_parts(struct unloading *u)
+{
+	struct wire_blob left = u->req->parts;
+	struct wire_object_part part;
+	int r;
+
+	while ((r = object_parts_next(&left, &part)) > 0) {
+		if (part.off + part.len > INODE_SIZE_MAX || part.object.writer != u->req->tenure)
+			return -EBADMSG;
+		if (!has_inode(u, part.ino))
+			return -ESTALE;
+	}
+	return r < 0 || !u->req->parts.len ? r : wire_put_bytes(&u->txn->parts, u->req->parts.p, u->req->parts.len);
+}
+
 int own_ship(struct op_env *env, const struct msg_ship_req *req, struct txn *txn)
 {
 	struct unloading u = { .env = env, .req = req, .txn = txn, .counters = env->view->counters };
@@ -217,6 +237,8 @@ int own_ship(struct op_env *env, const struct msg_ship_req *req, struct txn *txn
 		r = unmark_given(&u);
 	if (!r)
 		r = unload_extents(&u);
+	if (!r)
+		r = unload_parts(&u);
 	wire_writer_release(&u.inodes);
 	if (r < 0)
 		return r;

@@ -10,6 +10,7 @@
 
 #include "common/array.h"
 #include "common/bytes.h"
+#include "fs/objects/map.h"
 #include "fs/snapshot/snapshot_view.h"
 
 enum {
@@ -19,6 +20,8 @@ enum {
 	 */
 	AHEAD_BLOCKS_MIN = 32,
 	AHEAD_FACTOR = 3,
+	/* Blocks in objects are not copied, so a whole row of them counts as so many. */
+	SHARED_ROW_BLOCKS = 4,
 };
 
 void unsaved_release(struct unsaved *u)
@@ -36,6 +39,15 @@ struct search {
 	struct inode in; /* of the last extent, as the snapshot has it; no blocks if it lacks it */
 };
 
+static bool is_in_objects(const struct search *s, uint32_t index)
+{
+	const uint64_t off = (uint64_t)index * ROW_BLOCKS * BLOCK_SIZE,
+		       end = off + (uint64_t)ROW_BLOCKS * BLOCK_SIZE;
+	uint64_t until;
+
+	return map_stretch(s->sv.all.live, s->in.ino, off, end, &until) > 0 && until == end;
+}
+
 static int add_row(struct search *s, uint32_t index, uint64_t bits)
 {
 	struct unsaved *u = s->found;
@@ -47,7 +59,8 @@ static int add_row(struct search *s, uint32_t index, uint64_t bits)
 			return 0;
 		}
 	}
-	u->nr_blocks += (size_t)__builtin_popcountll(bits);
+	u->nr_blocks += is_in_objects(s, index) ? SHARED_ROW_BLOCKS :
+						  (size_t)__builtin_popcountll(bits);
 	return ARRAY_ADD(u->rows, u->nr_rows,
 			 ((struct unsaved_row){ s->in.ino, s->in.size, bits, index }));
 }
@@ -197,11 +210,8 @@ static int put_pending(struct batch *b, const struct pending_run *run)
 static int read_padded(const struct fs_view *live, uint64_t ino, uint64_t block, uint32_t len,
 		       uint8_t *buf)
 {
-	ssize_t n = live->read(live->files, ino, buf, len, block * BLOCK_SIZE);
-
-	if (n >= 0)
-		memset(buf + n, 0, blocks_of(len) * BLOCK_SIZE - (size_t)n);
-	return n < 0 ? (int)n : 0;
+	memset(buf + len, 0, blocks_of(len) * BLOCK_SIZE - len);
+	return map_read(live, ino, buf, len, block * BLOCK_SIZE);
 }
 
 struct saving {
@@ -212,28 +222,64 @@ struct saving {
 	struct txn *txn;
 };
 
-/* NR blocks from AT on in the row. */
-static int save_run(struct saving *s, const struct unsaved_row *u, unsigned at, unsigned nr,
-		    struct block_row *row)
+/* The bytes that were gathered end where the next block goes. */
+static int flush_bytes(struct saving *s)
 {
-	const size_t padded = (size_t)nr * BLOCK_SIZE;
-	struct pending_run run = { s->saver->end, u->ino, (uint64_t)u->index * ROW_BLOCKS + at, 0,
-				   0 };
+	const struct shadow_place end = s->saver->end;
+	const size_t len = s->bytes.len;
+
+	s->bytes.len = 0;
+	return len ? txn_append(s->txn, end.shadow, (uint64_t)end.block * BLOCK_SIZE - len,
+				s->bytes.buf, len) :
+		     0;
+}
+
+/* The copy becomes rows of the shadow's map, in the same batch. So the run needs no key `p`. */
+static int share_run(struct saving *s, const struct pending_run *run)
+{
+	int r = map_check(s->live, run->ino, run->first * BLOCK_SIZE, run->len);
+
+	if (!r)
+		r = flush_bytes(s);
+	return r < 0 ? r :
+		       txn_copy(s->txn, run->place.shadow, (uint64_t)run->place.block * BLOCK_SIZE,
+				run->ino, run->first * BLOCK_SIZE, run->len);
+}
+
+static int copy_run(struct saving *s, struct pending_run *run)
+{
+	const size_t padded = blocks_of(run->len) * BLOCK_SIZE;
 	uint8_t *buf = wire_reserve(&s->bytes, padded);
 	int r;
 
 	if (!buf)
 		return s->bytes.err;
-	run.len = (uint32_t)MIN(padded, u->size - run.first * BLOCK_SIZE);
-	r = read_padded(s->live, u->ino, run.first, run.len, buf);
-	if (r == -EIO && s->gives_up) {
+	r = read_padded(s->live, run->ino, run->first, run->len, buf);
+	if (r < 0) {
 		s->bytes.len -= padded;
+		return r;
+	}
+	run->hash = XXH3_64bits(buf, run->len);
+	return put_pending(&s->txn->meta, run);
+}
+
+/* NR blocks from AT on in the row. */
+static int save_run(struct saving *s, const struct unsaved_row *u, unsigned at, unsigned nr,
+		    struct block_row *row)
+{
+	struct pending_run run = { s->saver->end, u->ino, (uint64_t)u->index * ROW_BLOCKS + at, 0,
+				   0 };
+	const uint64_t off = run.first * BLOCK_SIZE;
+	int r;
+
+	run.len = (uint32_t)MIN((uint64_t)nr * BLOCK_SIZE, u->size - off);
+	r = map_overlaps(s->live, u->ino, off, off + run.len) ? share_run(s, &run) :
+								copy_run(s, &run);
+	if (r == -EIO && s->gives_up) {
 		run.place = (struct shadow_place){ 0 };
 		r = 0;
 	} else if (!r) {
-		run.hash = XXH3_64bits(buf, run.len);
 		s->saver->end.block += nr;
-		r = put_pending(&s->txn->meta, &run);
 	}
 	for (unsigned i = 0; i < nr; i++) {
 		row->saved |= (uint64_t)1 << (at + i);
@@ -287,11 +333,11 @@ int overwrite_save(const struct snapshots *all, struct block_saver *saver, const
 
 	for (size_t i = 0; !r && i < u->nr_rows; i++)
 		r = save_row(&s, &u->rows[i], snapshot_newest(all->table)->id);
-	if (!r && s.bytes.len) {
-		r = txn_append(txn, shadow.ino, shadow.size, s.bytes.buf, s.bytes.len);
-		shadow.size += s.bytes.len;
-		shadow.blocks = blocks_of(shadow.size);
-		shadow.rdev += blocks_of(s.bytes.len);
+	if (!r && saver->end.block > shadow.blocks) {
+		r = flush_bytes(&s);
+		shadow.rdev += saver->end.block - shadow.blocks;
+		shadow.blocks = saver->end.block;
+		shadow.size = shadow.blocks * BLOCK_SIZE;
 		shadow.stamp = pos;
 		shadow.change++;
 		inode_save(txn, &shadow);

@@ -6,6 +6,8 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "fs/objects/map.h"
+
 static int get(void *keys, const struct meta_key *k, void **ret_val, size_t *ret_vlen)
 {
 	const struct snapshot_view *sv = keys;
@@ -152,15 +154,10 @@ int snapshot_data_bits(const struct fs_view *view, const struct inode *in, uint3
 	return s.err;
 }
 
-/* What a backing file lacks at its end is zeros. */
 static int read_whole(const struct fs_view *live, uint64_t ino, uint8_t *buf, size_t len,
 		      uint64_t off)
 {
-	ssize_t n = ino ? live->read(live->files, ino, buf, len, off) : -EIO;
-
-	if (n >= 0)
-		memset(buf + n, 0, len - (size_t)n);
-	return n < 0 ? (int)n : 0;
+	return ino ? map_read(live, ino, buf, len, off) : -EIO;
 }
 
 /* How many of BITS from AT on are set. */

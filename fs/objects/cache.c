@@ -1,0 +1,211 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "fs/objects/cache.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <utlist.h>
+
+enum {
+	AHEAD_BYTES = 48 << 20, /* Nothing is read ahead beyond so many unread bytes, */
+	UNREAD_BYTES = 80 << 20, /* and nothing is fetched beyond so many. */
+	READ_BYTES = 16 << 20, /* for reads that arrive out of order */
+	ENTRY_BYTES = 128 << 10, /* what an entry counts for at least, which keeps the list short */
+	ERROR_MS = 200,
+	ABANDONED_MS = 2000,
+	IDLE_MS = 10000,
+};
+
+struct cached_part {
+	struct object_cache *cache;
+	uint32_t fs;
+	struct wire_object object;
+	uint32_t off, len;
+	struct object_call *call;
+	int status;
+	uint8_t *bytes;
+	bool is_read; /* up to its end */
+	uint64_t used_ms;
+	struct cached_part *prev, *next;
+};
+
+struct object_cache {
+	struct object_client *client;
+	void (*arrived)(void *ctx);
+	void *ctx;
+	struct cached_part *parts; /* the oldest first */
+	uv_timer_t timer;
+};
+
+static uint64_t age_ms(const struct cached_part *p)
+{
+	return uv_now(p->cache->timer.loop) - p->used_ms;
+}
+
+static void drop(struct object_cache *cache, struct cached_part *p)
+{
+	object_call_cancel(&p->call);
+	DL_DELETE(cache->parts, p);
+	free(p->bytes);
+	free(p);
+}
+
+static void drop_idle(uv_timer_t *timer)
+{
+	struct object_cache *cache = timer->data;
+	struct cached_part *p, *next;
+
+	DL_FOREACH_SAFE(cache->parts, p, next) {
+		if (!p->call && age_ms(p) >= IDLE_MS)
+			drop(cache, p);
+	}
+	if (!cache->parts)
+		uv_timer_stop(timer);
+}
+
+/*
+ * Drops parts of that kind that were not used for MIN_AGE_MS, until they take less than LIMIT.
+ * Fetches from tiers count at most half, so that an outage there leaves room for the others.
+ */
+static bool make_room(struct object_cache *cache, bool is_read, bool for_tier, size_t limit,
+		      uint64_t min_age_ms)
+{
+	struct cached_part *p, *next;
+	size_t bytes = 0, from_tiers = 0;
+
+	DL_FOREACH(cache->parts, p) {
+		bytes += p->is_read == is_read ? MAX(p->len, ENTRY_BYTES) : 0;
+		from_tiers += p->call && p->object.place & PLACE_TIER ? MAX(p->len, ENTRY_BYTES) :
+									0;
+	}
+	if (for_tier && from_tiers >= limit / 2)
+		return false;
+	DL_FOREACH_SAFE(cache->parts, p, next) {
+		if (bytes < limit || p->call || p->is_read != is_read || age_ms(p) < min_age_ms)
+			continue;
+		bytes -= MAX(p->len, ENTRY_BYTES);
+		drop(cache, p);
+	}
+	return bytes < limit;
+}
+
+/* Any copy of the object has the bytes, but only the same copy has the same trouble. */
+static struct cached_part *find(struct object_cache *cache, uint32_t fs,
+				const struct wire_object_part *part)
+{
+	struct cached_part *p, *next;
+
+	DL_FOREACH_SAFE(cache->parts, p, next) {
+		if (!p->call && p->status && age_ms(p) >= ERROR_MS) {
+			drop(cache, p);
+		} else if (p->fs == fs && object_is_same(&p->object, &part->object) &&
+			   (p->bytes || p->object.copy == part->object.copy) &&
+			   p->off <= part->object_off &&
+			   part->object_off + part->len <= p->off + p->len) {
+			if (p->bytes)
+				p->used_ms = uv_now(cache->timer.loop);
+			/* The damage may lie outside of PART. */
+			if (p->status != -EIO || p->len == part->len ||
+			    p->object.place & PLACE_TIER)
+				return p;
+		}
+	}
+	return NULL;
+}
+
+static void fetched(void *ctx, int status, struct wire_blob data)
+{
+	struct cached_part *p = ctx;
+
+	if (!status && (data.len != p->len || (p->len == p->object.size &&
+					       object_hash(data.p, data.len) != p->object.hash)))
+		status = -EIO;
+	if (!status) {
+		p->bytes = malloc(data.len);
+		status = p->bytes ? 0 : -ENOMEM;
+	}
+	if (!status)
+		memcpy(p->bytes, data.p, data.len);
+	p->status = status;
+	p->used_ms = uv_now(p->cache->timer.loop);
+	p->cache->arrived(p->cache->ctx);
+}
+
+static int fetch(struct object_cache *cache, uint32_t fs, const struct wire_object_part *part,
+		 size_t limit, uint64_t min_age_ms)
+{
+	const bool is_tier = part->object.place & PLACE_TIER;
+	const struct object_request rq = {
+		.verb = OBJECT_GET,
+		.place = part->object.place,
+		.name = object_name(fs, &part->object),
+		.off = is_tier ? 0 : part->object_off,
+		.len = is_tier ? part->object.size : part->len,
+	};
+	struct cached_part *p;
+
+	make_room(cache, true, false, READ_BYTES, 0);
+	if (!make_room(cache, false, is_tier, limit, min_age_ms))
+		return -EREMOTE;
+	p = malloc(sizeof(*p));
+	if (!p)
+		return -ENOMEM;
+	*p = (struct cached_part){
+		.cache = cache, .fs = fs, .object = part->object, .off = rq.off, .len = rq.len
+	};
+	p->status = object_call(cache->client, &rq, fetched, p, &p->call) ?: -EREMOTE;
+	DL_APPEND(cache->parts, p);
+	if (!uv_is_active((uv_handle_t *)&cache->timer))
+		uv_timer_start(&cache->timer, drop_idle, IDLE_MS, IDLE_MS);
+	return p->status;
+}
+
+int object_cache_read(struct object_cache *cache, uint32_t fs, const struct wire_object_part *part,
+		      void *buf)
+{
+	struct cached_part *p = find(cache, fs, part);
+
+	if (!p)
+		return fetch(cache, fs, part, UNREAD_BYTES, 0);
+	if (!p->status && buf) {
+		memcpy(buf, p->bytes + (part->object_off - p->off), part->len);
+		p->is_read |= part->object_off + part->len == p->off + p->len;
+	}
+	return p->status;
+}
+
+void object_cache_read_ahead(struct object_cache *cache, uint32_t fs,
+			     const struct wire_object_part *part)
+{
+	if (!find(cache, fs, part))
+		fetch(cache, fs, part, AHEAD_BYTES, ABANDONED_MS);
+}
+
+int object_cache_new(uv_loop_t *loop, struct object_client *client, void (*arrived)(void *ctx),
+		     void *ctx, struct object_cache **ret_cache)
+{
+	struct object_cache *cache = malloc(sizeof(*cache));
+
+	if (!cache)
+		return -ENOMEM;
+	*cache = (struct object_cache){ .client = client, .arrived = arrived, .ctx = ctx };
+	uv_timer_init(loop, &cache->timer);
+	cache->timer.data = cache;
+	*ret_cache = cache;
+	return 0;
+}
+
+static void timer_closed(uv_handle_t *timer)
+{
+	free(timer->data);
+}
+
+void object_cache_free(struct object_cache *cache)
+{
+	if (!cache)
+		return;
+	while (cache->parts)
+		drop(cache, cache->parts);
+	uv_close((uv_handle_t *)&cache->timer, timer_closed);
+}

@@ -1,0 +1,475 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "fs/objects/client.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <utlist.h>
+
+#include "cluster/client/peers.h"
+#include "common/cleanup.h"
+
+enum {
+	TICK_MS = 100,
+	CONNECT_MS = 700,
+	PING_MS = 300, /* TCP notices a dead machine only while it has something to send. */
+	SILENT_MS = 700,
+	ANSWER_MS = 20000,
+	PAUSE_MS = 1000,
+	QUESTIONS_MAX = 64, /* about space, in one tick */
+	CHOICE_AGE_MS = 500,
+};
+
+/* One request to one node or tier. It outlives a call that has given up on it. */
+struct attempt {
+	struct object_client *client;
+	struct object_call *call;
+	unsigned refs;
+	uint32_t node, volume;
+};
+
+struct object_call {
+	struct object_client *client;
+	struct object_request rq;
+	object_done done;
+	void *ctx;
+	struct object_call **handle;
+	struct attempt *attempt; /* NULL: the timer makes the next one, or ends the call */
+	bool is_sent, was_up;
+	uint64_t pinged_ms;
+	uint32_t tried; /* a bit for each member */
+	size_t nr_damaged;
+	int error; /* that ends it */
+	uint32_t loaded[CONFIG_MEMBERS_MAX]; /* nodes; the first is the one that is asked */
+	uint32_t nr_loaded;
+	struct object_call *prev, *next;
+};
+
+struct object_client {
+	struct object_client_conf conf;
+	struct peers *peers;
+	void *tiers;
+	struct volume_space space;
+	struct object_call *calls;
+	uv_timer_t timer;
+	/* By the number of copies. */
+	struct volume_group {
+		uint64_t refreshed_ms, measured_ms, total, free;
+		size_t next_asked; /* an index of the configuration's filesystems */
+		uint64_t nr_answers; /* when it was measured */
+	} groups[CONFIG_MEMBERS_MAX + 1];
+	uint64_t nr_answers; /* about space */
+};
+
+static void on_timer(uv_timer_t *timer);
+
+static uint64_t now_ms(const struct object_client *cl)
+{
+	return uv_now(cl->timer.loop);
+}
+
+static const struct config *config_of(const struct object_client *cl)
+{
+	return cl->conf.config(cl->conf.ctx);
+}
+
+static bool is_up(const struct config *c, uint32_t node)
+{
+	const struct config_node *n = config_node_by_id(c, node);
+
+	return n && n->state == NODE_UP;
+}
+
+/* ---- attempts ---- */
+
+static void attempt_unref(struct attempt *a)
+{
+	if (!--a->refs)
+		free(a);
+}
+
+/* A volume's primary sends a put on to all others. */
+static void count_load(struct object_call *call, bool is_added)
+{
+	for (size_t i = 0; i < call->nr_loaded; i++) {
+		struct space_node *n = space_node_of(&call->client->space, call->loaded[i]);
+		const uint32_t load = i ? 1 : call->nr_loaded;
+
+		if (n)
+			n->load = is_added ? n->load + load : n->load - load;
+	}
+}
+
+static void leave_attempt(struct object_call *call)
+{
+	count_load(call, false);
+	call->nr_loaded = 0;
+	call->is_sent = false;
+	if (call->attempt)
+		call->attempt->call = NULL;
+	call->attempt = NULL;
+}
+
+void object_call_cancel(struct object_call **handle)
+{
+	struct object_call *call = TAKE_PTR(*handle);
+
+	if (!call)
+		return;
+	leave_attempt(call);
+	DL_DELETE(call->client->calls, call);
+	free(call);
+}
+
+static void finish(struct object_call *call, int status, struct wire_blob result)
+{
+	const object_done done = call->done;
+	void *ctx = call->ctx;
+
+	object_call_cancel(call->handle);
+	done(ctx, status, result);
+}
+
+static void fail_attempt(struct object_call *call, int err)
+{
+	struct object_client *cl = call->client;
+	const bool is_tier = call->rq.place & PLACE_TIER;
+
+	leave_attempt(call);
+	call->nr_damaged += err == -EIO;
+	if (call->rq.verb != OBJECT_GET || is_tier || err == -ENOENT || err == -ENOMEM)
+		call->error = err;
+	if (call->rq.verb == OBJECT_PUT && !is_tier)
+		space_pause_volume(&cl->space, call->rq.place, now_ms(cl) + PAUSE_MS);
+	uv_timer_start(&cl->timer, on_timer, 0, TICK_MS);
+}
+
+static void lose_node(struct object_call *call)
+{
+	struct space_node *n = space_node_of(&call->client->space, call->attempt->node);
+
+	if (n)
+		n->paused_until_ms = now_ms(call->client) + PAUSE_MS;
+	fail_attempt(call, -EHOSTUNREACH);
+}
+
+static void attempt_done(void *ctx, int status, struct wire_blob result)
+{
+	struct attempt *a = ctx;
+
+	if (a->call && status < 0)
+		fail_attempt(a->call, status);
+	else if (a->call)
+		finish(a->call, 0, result);
+	attempt_unref(a);
+}
+
+static void answered(void *ctx, int status, const void *rep)
+{
+	const struct object_call *call = ((struct attempt *)ctx)->call;
+	struct wire_blob result = { 0 };
+
+	if (!status && call && call->rq.verb == OBJECT_GET)
+		result = ((const struct msg_object_get_rep *)rep)->data;
+	if (!status && call && call->rq.verb == OBJECT_LIST)
+		result = ((const struct msg_object_list_rep *)rep)->names;
+	attempt_done(ctx, status, result);
+}
+
+static int send_request(struct attempt *a, struct rpc_conn *conn)
+{
+	const struct config_fs *volume = config_fs_by_id(config_of(a->client), a->volume);
+	const struct wire_ophdr h = { .fs = a->volume, .epoch = volume ? volume->epoch : 0 };
+	const struct object_request *rq = &a->call->rq;
+	const struct {
+		enum msg_type type;
+		const void *req;
+	} messages[] = {
+		[OBJECT_PUT] = { MSG_object_put,
+				 &(struct msg_object_put_req){ h, rq->name.text, rq->data } },
+		[OBJECT_GET] = { MSG_object_get, &(struct msg_object_get_req){ h.fs, rq->name.text,
+									       rq->off, rq->len } },
+		[OBJECT_DELETE] = { MSG_object_delete,
+				    &(struct msg_object_delete_req){ h, rq->data } },
+		[OBJECT_LIST] = { MSG_object_list,
+				  &(struct msg_object_list_req){ h, rq->name.text } },
+	};
+
+	a->call->is_sent = true;
+	a->call->pinged_ms = now_ms(a->client);
+	return rpc_call(conn, messages[rq->verb].type, messages[rq->verb].req, ANSWER_MS, answered,
+			a);
+}
+
+static void connected(void *ctx, int status, struct rpc_conn *conn)
+{
+	struct attempt *a = ctx;
+
+	if (a->call && !status && !send_request(a, conn))
+		return;
+	if (a->call)
+		lose_node(a->call);
+	attempt_unref(a);
+}
+
+static int ask_tier(struct attempt *a)
+{
+	struct object_client *cl = a->client;
+	const struct tier_ops *ops = cl->conf.tiers;
+	int r;
+
+	if (!ops)
+		return -EHOSTUNREACH;
+	r = cl->tiers ? 0 : ops->open(ops, cl->timer.loop, &cl->tiers);
+	return r < 0 ? r : ops->call(cl->tiers, config_of(cl), &a->call->rq, attempt_done, a);
+}
+
+static int ask_volume(struct attempt *a)
+{
+	struct object_client *cl = a->client;
+	const struct config *c = config_of(cl);
+	const struct config_fs *volume = config_fs_by_id(c, a->volume);
+	struct object_call *call = a->call;
+
+	if (!volume || !volume->is_data)
+		return volume || config_fs_was_destroyed(c, a->volume) ? -ENOENT : -EHOSTUNREACH;
+	a->node = volume->server;
+	if (call->rq.verb == OBJECT_GET) {
+		const int i = space_choose_replica(&cl->space, c, volume, cl->conf.self,
+						   call->tried, now_ms(cl));
+
+		if (i < 0)
+			return call->nr_damaged >= volume->nr_in_sync ? -EIO : -EHOSTUNREACH;
+		call->tried |= 1U << i;
+		a->node = volume->members[i];
+	}
+	call->was_up = is_up(c, a->node);
+	call->loaded[call->nr_loaded++] = a->node;
+	if (call->rq.verb == OBJECT_PUT) {
+		space_note_put(&cl->space, volume, call->rq.data.len);
+		for (size_t i = 0; a->node && i < volume->nr_in_sync; i++)
+			if (volume->in_sync[i] != a->node)
+				call->loaded[call->nr_loaded++] = volume->in_sync[i];
+	}
+	count_load(call, true);
+	peers_get(cl->peers, config_node_by_id(c, a->node), connected, a);
+	return 0;
+}
+
+static void begin_attempt(struct object_call *call)
+{
+	struct attempt *a = malloc(sizeof(*a));
+	int r = -ENOMEM;
+
+	if (a) {
+		*a = (struct attempt){
+			.client = call->client, .call = call, .refs = 1, .volume = call->rq.place
+		};
+		call->attempt = a;
+		r = call->rq.place & PLACE_TIER ? ask_tier(a) : ask_volume(a);
+	}
+	if (r < 0) {
+		fail_attempt(call, r);
+		call->error = r;
+		free(a);
+	}
+}
+
+int object_call(struct object_client *cl, const struct object_request *rq, object_done done,
+		void *ctx, struct object_call **handle)
+{
+	struct object_call *call = malloc(sizeof(*call));
+
+	if (!call)
+		return -ENOMEM;
+	*call = (struct object_call){
+		.client = cl, .rq = *rq, .done = done, .ctx = ctx, .handle = handle
+	};
+	*handle = call;
+	DL_APPEND(cl->calls, call);
+	if (!uv_is_active((uv_handle_t *)&cl->timer))
+		uv_timer_start(&cl->timer, on_timer, TICK_MS, TICK_MS);
+	begin_attempt(call);
+	return 0;
+}
+
+/* ---- nodes that die ---- */
+
+static void ignore_answer(void *ctx, int status, const void *rep)
+{
+	(void)ctx, (void)status, (void)rep;
+}
+
+static void listen_to(void *ctx, int status, struct rpc_conn *conn)
+{
+	struct attempt *a = ctx;
+	struct object_call *call = status ? NULL : a->call;
+	const uint64_t now = now_ms(a->client);
+
+	/* An idle connection looks silent just after a request. */
+	if (call && now >= call->pinged_ms + TICK_MS) {
+		const uint32_t silence_ms = rpc_conn_silence(conn);
+
+		if (silence_ms >= SILENT_MS && silence_ms != UINT32_MAX) {
+			lose_node(call);
+		} else if (now >= call->pinged_ms + PING_MS) {
+			call->pinged_ms = now;
+			rpc_call(conn, MSG_ping, &(struct msg_ping_req){ 0 }, ANSWER_MS,
+				 ignore_answer, NULL);
+		}
+	}
+	attempt_unref(a);
+}
+
+static void watch(struct object_call *call)
+{
+	const struct config *c = config_of(call->client);
+	const struct config_fs *volume = config_fs_by_id(c, call->rq.place);
+	struct attempt *a = call->attempt;
+
+	if (!volume || (call->rq.verb != OBJECT_GET && volume->server != a->node)) {
+		fail_attempt(call, -EREMCHG);
+	} else if (!is_up(c, a->node) && (call->was_up || !call->is_sent)) {
+		lose_node(call);
+	} else if (call->is_sent) {
+		a->refs++;
+		peers_get(call->client->peers, config_node_by_id(c, a->node), listen_to, a);
+	}
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+	struct object_client *cl = timer->data;
+	struct object_call *call;
+
+	DL_FOREACH(cl->calls, call) {
+		if (call->attempt && call->attempt->node)
+			watch(call);
+		while (!call->attempt && !call->error)
+			begin_attempt(call);
+	}
+	/* A callback may cancel any other call. */
+	do {
+		for (call = cl->calls; call && !call->error;)
+			call = call->next;
+		if (call)
+			finish(call, call->error, (struct wire_blob){ 0 });
+	} while (call);
+	if (!cl->calls)
+		uv_timer_stop(timer);
+}
+
+/* ---- space ---- */
+
+static void space_answered(void *ctx, int status, const void *rep)
+{
+	const struct msg_object_space_rep *space = rep;
+	struct attempt *a = ctx;
+
+	if (!status) {
+		space_note_disk(&a->client->space, a->volume, a->node, space->disk, space->total,
+				space->free);
+		a->client->nr_answers++;
+	}
+	free(a);
+}
+
+static void ask_space(void *ctx, int status, struct rpc_conn *conn)
+{
+	struct attempt *a = ctx;
+
+	if (status < 0 ||
+	    rpc_call(conn, MSG_object_space, &(struct msg_object_space_req){ a->volume }, ANSWER_MS,
+		     space_answered, a) < 0)
+		free(a);
+}
+
+void object_client_refresh(struct object_client *cl, const struct config_fs *fs, uint64_t age_ms)
+{
+	struct volume_group *g = &cl->groups[fs->copies];
+	const struct config *c = config_of(cl);
+	const uint64_t now = now_ms(cl);
+
+	if (now < g->refreshed_ms + TICK_MS)
+		return;
+	g->refreshed_ms = now;
+	for (size_t i = 0, nr = 0; i < c->nr_fs && nr < QUESTIONS_MAX; i++) {
+		const struct config_fs *volume = &c->fs[g->next_asked++ % c->nr_fs];
+
+		for (size_t k = 0; space_is_volume_of(volume, fs) && k < volume->nr_in_sync; k++) {
+			const uint32_t node = volume->in_sync[k];
+			struct attempt *a;
+
+			if (!is_up(c, node) ||
+			    !space_take_question(&cl->space, volume->id, node, age_ms, now))
+				continue;
+			a = malloc(sizeof(*a));
+			if (!a)
+				return;
+			*a = (struct attempt){ .client = cl, .node = node, .volume = volume->id };
+			peers_get(cl->peers, config_node_by_id(c, node), ask_space, a);
+			nr++;
+		}
+	}
+}
+
+uint32_t object_client_choose(struct object_client *cl, const struct space_wish *wish)
+{
+	/* Many writers must not ask many disks all the time. */
+	object_client_refresh(cl, wish->fs, CHOICE_AGE_MS * (1 + config_of(cl)->nr_nodes / 16));
+	return space_choose_volume(&cl->space, config_of(cl), wish, now_ms(cl));
+}
+
+void object_client_capacity(struct object_client *cl, const struct config_fs *fs,
+			    uint64_t *ret_total, uint64_t *ret_free)
+{
+	struct volume_group *g = &cl->groups[fs->copies];
+
+	if (g->nr_answers != cl->nr_answers && now_ms(cl) >= g->measured_ms + TICK_MS) {
+		g->measured_ms = now_ms(cl);
+		g->nr_answers = cl->nr_answers;
+		space_capacity(&cl->space, config_of(cl), fs, &g->total, &g->free);
+	}
+	*ret_total = g->total;
+	*ret_free = g->free;
+}
+
+/* ---- life ---- */
+
+int object_client_new(const struct object_client_conf *conf, struct object_client **ret_client)
+{
+	const struct peers_conf peers = { .rpc = conf->rpc,
+					  .port_offset = conf->port_offset,
+					  .connect_ms = CONNECT_MS,
+					  .is_patient = true };
+	struct object_client *cl = calloc(1, sizeof(*cl));
+	int r = cl ? peers_new(&peers, &cl->peers) : -ENOMEM;
+
+	if (r < 0) {
+		free(cl);
+		return r;
+	}
+	cl->conf = *conf;
+	uv_timer_init(rpc_loop(conf->rpc), &cl->timer);
+	cl->timer.data = cl;
+	cl->space.random = (uint64_t)conf->self << 32 ^ now_ms(cl);
+	*ret_client = cl;
+	return 0;
+}
+
+static void timer_closed(uv_handle_t *timer)
+{
+	struct object_client *cl = timer->data;
+
+	space_release(&cl->space);
+	free(cl);
+}
+
+void object_client_free(struct object_client *cl)
+{
+	if (!cl)
+		return;
+	if (cl->tiers)
+		cl->conf.tiers->close(cl->tiers);
+	peers_free(cl->peers);
+	uv_close((uv_handle_t *)&cl->timer, timer_closed);
+}

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Calls to data volumes and tiers, for one event loop of a mount or of cfsd. */
+#ifndef CFS_FS_OBJECTS_CLIENT_H
+#define CFS_FS_OBJECTS_CLIENT_H
+
+#include "fs/objects/object.h"
+#include "fs/objects/space.h"
+#include "wire/rpc/rpc.h"
+
+struct object_call;
+struct object_client;
+
+struct object_client_conf {
+	struct rpc *rpc;
+	uint32_t self;
+	uint16_t port_offset;
+	const struct tier_ops *tiers; /* may be NULL */
+	const struct config *(*config)(void *ctx); /* the current one */
+	void *ctx;
+};
+
+int object_client_new(const struct object_client_conf *conf, struct object_client **ret_client);
+/* After all calls have ended or were cancelled, and before the rpc goes. NULL is fine. */
+void object_client_free(struct object_client *cl);
+
+/*
+ * DONE is called once, within a bounded time and never before the return. *HANDLE names the call
+ * until then, and is NULL afterwards. rq->data must stay as long. A GET tries all replicas.
+ * 0 or -ENOMEM.
+ */
+int object_call(struct object_client *cl, const struct object_request *rq, object_done done,
+		void *ctx, struct object_call **handle);
+/* DONE is not called. The request may still take effect. *HANDLE may be NULL. */
+void object_call_cancel(struct object_call **handle);
+
+/* Asks for the free space of those disks of FS's volumes whose figures are older than AGE_MS. */
+void object_client_refresh(struct object_client *cl, const struct config_fs *fs, uint64_t age_ms);
+/* As in space.h. The first also keeps the figures fresh. */
+uint32_t object_client_choose(struct object_client *cl, const struct space_wish *wish);
+void object_client_capacity(struct object_client *cl, const struct config_fs *fs,
+			    uint64_t *ret_total, uint64_t *ret_free);
+
+#endif

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Which bytes become an object: those of a write-back batch, or of a chunk of a backing file. */
+#ifndef CFS_FS_OBJECTS_PACKING_H
+#define CFS_FS_OBJECTS_PACKING_H
+
+#include "fs/kv/txn.h"
+#include "fs/objects/map.h"
+
+/* The parts of an object that is not stored yet, so that their `object` is empty. Free `parts`. */
+struct packing {
+	struct wire_object_part *parts;
+	size_t nr_parts;
+	uint32_t size;
+};
+
+/* Encodes the parts as those of O. */
+int packing_write_parts(const struct packing *p, const struct wire_object *o,
+			struct wire_writer *to);
+
+/* Is the extent a write that could be, or grow into, a part of an object? */
+bool packing_is_bulk(const struct extent *e);
+/*
+ * Takes the large writes out of EXTENTS. REST gets the extents that must precede the parts, and
+ * BYTES the object. 1; 0: they are not worth an object; -errno.
+ */
+int packing_of_extents(struct wire_blob extents, struct packing *p, struct txn *rest,
+		       struct wire_writer *bytes);
+/*
+ * What is to be moved of OFF..END, which lies in one chunk and below the file's size: what the
+ * filesystem's own replicas have, and the remains of objects that are mostly overwritten. With
+ * IS_URGENT, even a few blocks. 1; 0: nothing; -errno.
+ */
+int packing_of_chunk(const struct fs_view *view, uint64_t ino, uint64_t off, uint64_t end,
+		     bool is_urgent, struct packing *p);
+/* Is less than half of the row's object in use, on a data volume? */
+bool packing_is_wasteful(const struct fs_view *view, const struct map_row *row);
+
+#endif

@@ -1,0 +1,292 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "fs/objects/space.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "common/by_id.h"
+#include "fs/quota/room.h"
+
+enum {
+	CANDIDATES_MAX = 64,
+	UNKNOWN_ASK_MS = 1000,
+	REPLICA_ASK_MS = 60000, /* a replica can move to another disk of its node */
+	FILL_ROUNDS = 24,
+};
+
+uint64_t space_reserve(uint64_t total)
+{
+	return MIN(total / 10, (uint64_t)64 << 30);
+}
+
+void space_release(struct volume_space *s)
+{
+	for (size_t i = 0; i < s->nr_nodes; i++) {
+		free(s->nodes[i].disks);
+		free(s->nodes[i].replicas);
+	}
+	free(s->nodes);
+	free(s->volumes);
+}
+
+/* ---- what is known ---- */
+
+struct space_node *space_node_of(struct volume_space *s, uint32_t node)
+{
+	return BY_ID_ADD(s->nodes, s->nr_nodes, node);
+}
+
+bool space_node_is_usable(const struct volume_space *s, const struct config *c, uint32_t node,
+			  uint64_t now_ms)
+{
+	const struct space_node *known = BY_ID_FIND(s->nodes, s->nr_nodes, node);
+	const struct config_node *n = config_node_by_id(c, node);
+
+	return n && n->state == NODE_UP && (!known || now_ms >= known->paused_until_ms);
+}
+
+static struct space_disk *disk_of(const struct volume_space *s, uint32_t volume, uint32_t node)
+{
+	const struct space_node *n = BY_ID_FIND(s->nodes, s->nr_nodes, node);
+	const struct space_replica *r = n ? BY_ID_FIND(n->replicas, n->nr_replicas, volume) : NULL;
+
+	return r && r->is_known ? BY_ID_FIND(n->disks, n->nr_disks, r->disk) : NULL;
+}
+
+static uint64_t usable_bytes(const struct space_disk *d)
+{
+	return d->free - MIN(d->free, space_reserve(d->total));
+}
+
+bool space_take_question(struct volume_space *s, uint32_t volume, uint32_t node, uint64_t age_ms,
+			 uint64_t now_ms)
+{
+	struct space_node *n = space_node_of(s, node);
+	struct space_replica *r = n ? BY_ID_ADD(n->replicas, n->nr_replicas, volume) : NULL;
+	struct space_disk *d = disk_of(s, volume, node);
+
+	if (!r)
+		return false;
+	if (d ? now_ms < d->asked_ms + age_ms && now_ms < r->asked_ms + REPLICA_ASK_MS :
+		r->asked_ms && now_ms < r->asked_ms + UNKNOWN_ASK_MS)
+		return false;
+	r->asked_ms = now_ms;
+	if (d)
+		d->asked_ms = now_ms;
+	return true;
+}
+
+void space_note_disk(struct volume_space *s, uint32_t volume, uint32_t node, uint32_t disk,
+		     uint64_t total, uint64_t free_bytes)
+{
+	struct space_node *n = space_node_of(s, node);
+	struct space_replica *r = n ? BY_ID_ADD(n->replicas, n->nr_replicas, volume) : NULL;
+	struct space_disk *d = r ? BY_ID_ADD(n->disks, n->nr_disks, disk) : NULL;
+
+	if (!d)
+		return;
+	r->disk = disk;
+	r->is_known = true;
+	d->total = total;
+	d->free = free_bytes;
+	d->asked_ms = MAX(d->asked_ms, r->asked_ms);
+}
+
+void space_note_put(struct volume_space *s, const struct config_fs *volume, uint32_t size)
+{
+	for (size_t i = 0; i < volume->nr_members; i++) {
+		struct space_disk *d = disk_of(s, volume->id, volume->members[i]);
+
+		if (d)
+			d->free -= MIN(d->free, size);
+	}
+}
+
+void space_pause_volume(struct volume_space *s, uint32_t volume, uint64_t until_ms)
+{
+	struct space_volume *v = BY_ID_ADD(s->volumes, s->nr_volumes, volume);
+
+	if (v)
+		v->paused_until_ms = until_ms;
+}
+
+/* ---- choices ---- */
+
+/* From 0 up to 1. It keeps writers with the same knowledge from making the same choices. */
+static double next_random(struct volume_space *s)
+{
+	s->random = s->random * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
+	return (double)(s->random >> 32) / 4294967296.0;
+}
+
+static uint32_t load_of(const struct volume_space *s, uint32_t node)
+{
+	const struct space_node *n = BY_ID_FIND(s->nodes, s->nr_nodes, node);
+
+	return n ? n->load : 0;
+}
+
+/* Data never goes from several disks to a single one. */
+static bool is_protected(const struct config_fs *volume, const struct config_fs *fs)
+{
+	return space_is_volume_of(volume, fs) && volume->server &&
+	       volume->nr_in_sync >= MIN(fs->copies, 2);
+}
+
+/* Low for idle nodes and empty disks; 0 if the volume cannot take the object. */
+static double cost_of(const struct volume_space *s, const struct config *c,
+		      const struct config_fs *volume, const struct space_wish *wish,
+		      uint64_t now_ms)
+{
+	const struct space_volume *known = BY_ID_FIND(s->volumes, s->nr_volumes, volume->id);
+	bool any_fits = false;
+	double cost = 0;
+
+	if (!is_protected(volume, wish->fs) || (known && now_ms < known->paused_until_ms))
+		return 0;
+	for (size_t i = 0; i < volume->nr_in_sync; i++) {
+		const uint32_t node = volume->in_sync[i];
+		const struct space_disk *d = disk_of(s, volume->id, node);
+		const uint64_t usable = d ? usable_bytes(d) : wish->size;
+		const double weight = node == volume->server ? (double)volume->nr_in_sync : 1;
+
+		if (!space_node_is_usable(s, c, node, now_ms))
+			return 0;
+		if (d && usable < wish->size &&
+		    (!wish->frees_own || !config_fs_in_sync(wish->fs, node) ||
+		     d->free < wish->size + ROOM_LOW))
+			return 0;
+		any_fits |= usable >= wish->size;
+		cost += (8 + weight * load_of(s, node)) / (double)MAX(usable, wish->size);
+	}
+	return any_fits ? cost : 0;
+}
+
+uint32_t space_choose_volume(struct volume_space *s, const struct config *c,
+			     const struct space_wish *wish, uint64_t now_ms)
+{
+	const size_t first = (size_t)(next_random(s) * (double)c->nr_fs);
+	size_t best_copies = 0;
+	double best_cost = 0;
+	uint32_t best = 0;
+
+	for (size_t i = 0, nr = 0; i < c->nr_fs && nr < CANDIDATES_MAX; i++) {
+		const struct config_fs *volume = &c->fs[(first + i) % c->nr_fs];
+		const size_t copies = MIN(volume->nr_in_sync, volume->copies);
+		const double cost = cost_of(s, c, volume, wish, now_ms) * (4 + next_random(s));
+
+		if (cost <= 0)
+			continue;
+		nr++;
+		if (copies > best_copies || (copies == best_copies && cost < best_cost)) {
+			best = volume->id;
+			best_copies = copies;
+			best_cost = cost;
+		}
+	}
+	return best;
+}
+
+int space_choose_replica(struct volume_space *s, const struct config *c,
+			 const struct config_fs *volume, uint32_t self, uint32_t tried,
+			 uint64_t now_ms)
+{
+	enum { BEHIND = 1 << 16, SILENT = 1 << 20 };
+	double best_cost = 0;
+	int best = -1;
+
+	for (size_t i = 0; i < volume->nr_members; i++) {
+		const uint32_t node = volume->members[i];
+		double cost = node == self ? 0 : 1 + load_of(s, node) + next_random(s);
+
+		cost += config_fs_in_sync(volume, node) ? 0 : BEHIND;
+		cost += space_node_is_usable(s, c, node, now_ms) ? 0 : SILENT;
+		if (!(tried >> i & 1) && (best < 0 || cost < best_cost)) {
+			best = (int)i;
+			best_cost = cost;
+		}
+	}
+	return best;
+}
+
+/* ---- capacity ---- */
+
+#define EACH_DISK(s, d) \
+	for (size_t node_ = 0; node_ < (s)->nr_nodes; node_++) \
+		for (size_t disk_ = 0; disk_ < (s)->nodes[node_].nr_disks && \
+				       ((d) = &(s)->nodes[node_].disks[disk_]); \
+		     disk_++)
+
+struct filling {
+	struct space_disk *disks[CONFIG_MEMBERS_MAX];
+	size_t nr_disks;
+};
+
+static bool is_open(const struct filling *f)
+{
+	for (size_t i = 0; i < f->nr_disks; i++)
+		if (f->disks[i]->left < ROOM_META)
+			return false;
+	return f->nr_disks;
+}
+
+/* Each disk offers equal shares to its volumes, and each volume takes the smallest offer. */
+static uint64_t fill_once(struct volume_space *s, struct filling *volumes, size_t nr)
+{
+	struct space_disk *d;
+	uint64_t sum = 0;
+
+	EACH_DISK(s, d)
+	{
+		d->nr_users = 0;
+	}
+	for (struct filling *f = volumes; f < volumes + nr; f++) {
+		if (!is_open(f))
+			f->nr_disks = 0;
+		for (size_t i = 0; i < f->nr_disks; i++)
+			f->disks[i]->share = f->disks[i]->left / ++f->disks[i]->nr_users;
+	}
+	for (const struct filling *f = volumes; f < volumes + nr; f++) {
+		uint64_t taken = f->nr_disks ? UINT64_MAX : 0;
+
+		for (size_t i = 0; i < f->nr_disks; i++)
+			taken = MIN(taken, f->disks[i]->share);
+		for (size_t i = 0; i < f->nr_disks; i++)
+			f->disks[i]->left -= taken;
+		sum += taken;
+	}
+	return sum;
+}
+
+void space_capacity(struct volume_space *s, const struct config *c, const struct config_fs *fs,
+		    uint64_t *ret_total, uint64_t *ret_free)
+{
+	struct filling *volumes = calloc(c->nr_fs, sizeof(*volumes));
+	uint64_t used = 0, sum = 0;
+	struct space_disk *d;
+
+	EACH_DISK(s, d)
+	{
+		d->nr_users = 0;
+		d->left = usable_bytes(d);
+	}
+	for (size_t i = 0; volumes && i < c->nr_fs; i++) {
+		const struct config_fs *volume = &c->fs[i];
+		struct filling *f = &volumes[i];
+
+		for (size_t k = 0; space_is_volume_of(volume, fs) && k < volume->nr_members; k++) {
+			d = disk_of(s, volume->id, volume->members[k]);
+			if (!d)
+				continue;
+			f->disks[f->nr_disks++] = d;
+			used += d->nr_users++ ? 0 : d->total - MIN(d->total, d->free);
+		}
+		if (!is_protected(volume, fs) || f->nr_disks < volume->nr_in_sync)
+			f->nr_disks = 0;
+	}
+	for (int round = 0; volumes && round < FILL_ROUNDS; round++)
+		sum += fill_once(s, volumes, c->nr_fs);
+	free(volumes);
+	*ret_free = sum;
+	*ret_total = sum + used / MAX(fs->copies, 1);
+}

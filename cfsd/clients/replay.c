@@ -118,6 +118,7 @@ bool replay_is_new(struct request *r)
 		swap_with_waiting(r, WAIT_USAGE);
 		swap_with_waiting(r, WAIT_CAP);
 		swap_with_waiting(r, WAIT_SNAPSHOT);
+		swap_with_waiting(r, WAIT_OBJECTS);
 		request_refuse(r, -EREMCHG);
 	}
 	return state == SESSION_NEW;

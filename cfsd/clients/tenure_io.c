@@ -393,6 +393,11 @@ static int ship(struct request *rq, struct tenure *t)
 	struct volume *v = rq->v;
 	int r;
 
+	if (m->flags & SHIP_COMING) {
+		if (t && t->id == m->tenure)
+			tenure_note(&v->serving->tenures, t->session, TENURE_HERE);
+		return 0;
+	}
 	if (t && m->number <= t->shipped)
 		return 0;
 	if (!t || !t->id || t->id != m->tenure || t->mount == TENURE_OUTLIVED)

@@ -17,6 +17,15 @@ static bool concerns_reads(const struct batch_item *b)
 	case META_VERSION:
 	case META_VERSION_INDEX:
 	case META_PENDING:
+	/* A change of the contents also saves the inode, and an object stays until its end is
+	 * durable. */
+	case META_MAP:
+	case META_MAP_ROW:
+	case META_MAP_BYTES:
+	case META_MAP_CUT:
+	case META_OBJECT:
+	case META_GARBAGE:
+	case META_PLACE:
 		return false;
 	case META_TENURE:
 		/* It ends a delegation, which a failover must not bring back. */

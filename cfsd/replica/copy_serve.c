@@ -24,6 +24,7 @@
 #include "common/log.h"
 #include "fs/inode/blocks.h"
 #include "fs/inode/inode.h"
+#include "fs/objects/map.h"
 
 enum { PAGE_BYTES = 1 << 20, DATA_BYTES = 1 << 20 };
 
@@ -139,7 +140,7 @@ static int describe_blocks(struct request *r, const struct inode *in)
 	/* A member that has blocks of the file must keep them: they may be the lost ones. */
 	if (!m->first && !m->known.len && lengths_check(store_lengths(s), m->ino, 0, UINT64_MAX) < 0)
 		return -ENODATA;
-	rep->hole = hole_at(s, m->ino, m->first * BLOCK_SIZE);
+	rep->hole = hole_at(s, m->ino, m->first * BLOCK_SIZE) ?: map_absent_bytes(store_view(s), m->ino, m->first * BLOCK_SIZE);
 	if (rep->hole)
 		return 0;
 	r->scratch.len = 0;

@@ -25,6 +25,7 @@
 #include "common/log.h"
 #include "common/nsec.h"
 #include "fs/inode/inode.h"
+#include "fs/objects/map.h"
 
 enum {
 	CALL_MS = 30000,
@@ -309,6 +310,10 @@ static struct block_range range_of(const struct fs_view *view, const struct inod
 	if (!S_ISREG(in->mode) || in->layout == INODE_INLINE || off >= in->size)
 		return (struct block_range){ 0 };
 	if (in->nr_holes && blocks_seek(view, in, off, false, &off) == -ENXIO)
+		return (struct block_range){ 0 };
+	/* The data volumes check what is in objects. */
+	off += map_absent_bytes(view, in->ino, off);
+	if (off >= in->size)
 		return (struct block_range){ 0 };
 	block = off / BLOCK_SIZE;
 	return (struct block_range){ in->ino, block,

@@ -12,6 +12,9 @@
 #include <errno.h>
 #include <string.h>
 
+#include "cfsd/objects/fetch.h"
+#include "cfsd/objects/mover.h"
+#include "cfsd/objects/spreading.h"
 #include "cfsd/quota/cap_io.h"
 #include "cfsd/volume/commit.h"
 #include "cfsd/volume/free.h"
@@ -73,6 +76,8 @@ static bool is_between_servers(const struct request *r)
 /* A command may read, and the one that restores a snapshot may change files. Neither holds anything. */
 static bool admit_without_session(struct request *r, const struct rpc_conn *conn)
 {
+	if (r->needs.of_data_volume)
+		return true;
 	if (r->kind->needs != NEEDS_ROW || r->needs.restated || r->needs.by == OP_BY_LOCKS)
 		return refused(r, -EREMCHG);
 	return !op_is_change(r->kind->type) || conn == r->v->serving->snapshots.restorer || refused(r, -EREMCHG);
@@ -117,6 +122,8 @@ static bool admit(struct request *r)
 	if (r->kind->needs < NEEDS_SESSION)
 		return true;
 	r->session = ((const struct wire_ophdr *)r->msg)->session;
+	if (r->needs.of_data_volume && (r->session || !repl_config(v->repl)->is_data))
+		return refused(r, -EINVAL);
 	if (!r->session)
 		return admit_without_session(r, conn);
 	/* Epochs of ours that only changed the in-sync set are all the same to a client. */
@@ -166,6 +173,8 @@ static bool is_wanted(void *ctx, uint64_t ino)
 	struct serving *s = r->v->serving;
 	uint64_t now = volume_now_ms(r->v), since = now > TIME_WALK_MS ? now - TIME_WALK_MS : 0;
 
+	if (r->needs.of_data_volume)
+		return false;
 	s->unnamed_ms = now;
 	if (r->needs.shared || recent_others(s->told, ino, r->session, since))
 		session_linger(s->sessions, ino, volume_patience_ms(r->v));
@@ -203,9 +212,10 @@ static bool acquire_room(struct request *r, struct op_env *env)
 	enum msg_type type = r->kind->type;
 	int s = execute(r, env), way;
 	bool owned = needs_owners(r, env, s);
-	int saving = s >= 0 && !owned ? saving_prepare(r, wire_blob_of(&v->txn.extents), &env->room.taken) : 0;
+	bool crowds = !owned && (s == -ENOSPC || (!s && env->room.taken)) && mover_holds_back(r, s);
+	int saving = s >= 0 && !owned && !crowds ? saving_prepare(r, wire_blob_of(&v->txn.extents), &env->room.taken) : 0;
 
-	if (s >= 0 && !owned && !saving)
+	if (s >= 0 && !owned && !crowds && !saving)
 		return true;
 	txn_clear(&v->txn);
 	memset(r->rep, 0, msg_info((uint16_t)type)->rep_size);
@@ -215,6 +225,13 @@ static bool acquire_room(struct request *r, struct op_env *env)
 	if (saving == -EINPROGRESS)
 		return waits(r, WAIT_SNAPSHOT);
 	s = saving ? saving : s;
+	if (crowds || (saving == -ENOSPC && mover_holds_back(r, s)))
+		return waits(r, WAIT_ROOM);
+	if (s == -EREMOTE && fetch_may_wait(r))
+		return waits(r, WAIT_OBJECTS);
+	/* The writer has other data volumes, so no replica has to make way. */
+	if (s == -ENOSPC && r->needs.of_data_volume)
+		return refused(r, s);
 	if (s == -ENOSPC && snapshot_makes_room(v, env->room.taken))
 		return waits(r, WAIT_ROOM);
 	way = s == -ENOSPC ? room_io_make_way(v, env->room.taken) : 0;
@@ -272,5 +289,6 @@ bool acquire(struct request *r)
 	env.scratch = &r->scratch;
 	env.is_open = is_wanted;
 	env.is_open_ctx = r;
+	spreading_prepare(r, &env);
 	return acquire_tokens(r, &env) && (r->needs.by == OP_BY_WORKER || (acquire_reader(r) && acquire_room(r, &env)));
 }

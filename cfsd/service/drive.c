@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <utlist.h>
 
+#include "cfsd/objects/spreading.h"
 #include "cfsd/service/acquire.h"
 #include "cfsd/service/idle.h"
 #include "cfsd/replica/donors.h"
@@ -214,7 +215,7 @@ static bool next_request(struct volume *v)
 static bool next_job(struct volume *v)
 {
 	return next_event(v) || snapshot_recover_step(v) || serve_reap(v) || next_answer(v) || next_request(v) ||
-	       snapshot_step(v) || sync_step(v) || ledger_io_step(v) || (v->serving && lock_io_step(v)) || heal_step(v) || repair_step(v) || scrub_step(v);
+	       spreading_step(v) || snapshot_step(v) || sync_step(v) || ledger_io_step(v) || (v->serving && lock_io_step(v)) || heal_step(v) || repair_step(v) || scrub_step(v);
 }
 
 static void halt(struct volume *v)
@@ -339,7 +340,7 @@ static void on_tick(uv_timer_t *timer)
 	static void (*const chores[])(struct volume *v) = {
 		volume_check_lease, followers_listen, tick_core, loss_hand_over, loss_free_copy, loss_adopt_lengths, background_sync_tick,
 		free_removed, rollback_tick, report, move_io_tick, serve_tick, sync_listen, heal_tick, repair_tick, scrub_tick,
-		meta_check_tick, recover_tick, data_loss_tick, snapshot_tick,
+		meta_check_tick, recover_tick, data_loss_tick, snapshot_tick, spreading_tick,
 	};
 	struct volume *v = timer->data;
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cfsd/service/idle.h"
 
+#include "cfsd/objects/spreading.h"
 #include "cfsd/replica/scrub.h"
 #include "cfsd/replica/undecided.h"
 #include "cfsd/snapshot/upkeep.h"
@@ -24,7 +25,8 @@ static bool server_needs_tick(const struct volume *v)
 	       sessions_need_tick(s->sessions) || tokens_need_tick(s->tokens) ||
 	       locks_need_tick(s->locks, volume_patience_ms(v)) || tenures_count(&s->tenures) ||
 	       s->peers || s->ask_at_ms || s->ledger.accounts ||
-	       counting_is_active(&s->walker.counting) || snapshot_needs_tick(v);
+	       counting_is_active(&s->walker.counting) || snapshot_needs_tick(v) ||
+	       spreading_is_busy(v);
 }
 
 bool idle_is_possible(const struct volume *v)

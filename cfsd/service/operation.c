@@ -3,6 +3,7 @@
 #include "cfsd/service/operation.h"
 
 #include "cfsd/clients/grown.h"
+#include "cfsd/objects/fetch.h"
 #include "cfsd/quota/ledger_io.h"
 #include "cfsd/quota/quota_io.h"
 #include "cfsd/clients/replay.h"
@@ -48,6 +49,10 @@ static int take_effect(struct request *r)
 		return s;
 	r->counted = out.opens || r->needs.closes;
 	walk_io_note(r, &out);
+	if (out.syncs)
+		r->needs.syncs = out.syncs;
+	if (out.parts)
+		fetch_note_told(v, *out.parts);
 	if (r->needs.whole)
 		ledger_io_look(v);
 	if (out.told)

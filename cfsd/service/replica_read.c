@@ -13,6 +13,8 @@
 #include "cfsd/replica/sources.h"
 #include "cfsd/service/readers.h"
 #include "cfsd/store/checksum.h"
+#include "cfsd/store/damage.h"
+#include "fs/inode/dentry.h"
 #include "fs/ops/content.h"
 
 struct replica_read {
@@ -20,6 +22,7 @@ struct replica_read {
 	struct volume *v;
 	struct rpc_req *rq;
 	struct msg_read_replica_req msg;
+	bool is_object; /* It never changes, so any intact replica that has it may answer. */
 	uint8_t bytes[];
 };
 
@@ -34,26 +37,36 @@ static ssize_t read_file(struct replica_read *rd, bool may_not_wait)
 	int r;
 
 	/* A replica that the server has not accepted may have changes that were never committed. */
-	if (!source_is_trusted(v) || v->serves || !source_conn(v, v->following.node) ||
+	if (!source_is_trusted(v) ||
+	    (!rd->is_object && (v->serves || !source_conn(v, v->following.node))) ||
 	    volume_catch_up(v) < 0)
 		return -EREMCHG;
 	env = (struct op_env){ .view = store_view(v->store) };
 	r = inode_load(env.view, m->ino, &in);
 	if (r < 0)
 		return r;
-	if (!S_ISREG(in.mode) || in.change != m->change || in.ctime != m->ctime)
+	if (!S_ISREG(in.mode) ||
+	    (!rd->is_object && (in.change != m->change || in.ctime != m->ctime)))
 		return -ESTALE;
 	len = m->off < in.size ? (size_t)MIN(m->len, in.size - m->off) : 0;
+	store_damage(v->store)->undecided.ino = 0;
 	store_checksums(v->store)->is_nonblocking = may_not_wait;
 	r = len ? content_read(&env, &in, rd->bytes, len, m->off) : 0;
 	store_checksums(v->store)->is_nonblocking = false;
+	/* An object was synced, so a block that fails its checksum is no unsynced write. */
+	if (!r && rd->is_object && store_damage(v->store)->undecided.ino)
+		return -EAGAIN;
 	return r < 0 ? r : (ssize_t)len;
 }
 
 static void answer(struct replica_read *rd, ssize_t n)
 {
-	rpc_reply(rd->rq, (int)MIN(n, 0),
-		  &(struct msg_read_replica_rep){ .data = { rd->bytes, (uint32_t)MAX(n, 0) } });
+	const struct wire_blob data = { rd->bytes, (uint32_t)MAX(n, 0) };
+
+	if (rd->is_object)
+		rpc_reply(rd->rq, (int)MIN(n, 0), &(struct msg_object_get_rep){ data });
+	else
+		rpc_reply(rd->rq, (int)MIN(n, 0), &(struct msg_read_replica_rep){ data });
 	free(rd);
 }
 
@@ -76,15 +89,13 @@ static void prefetched(void *ctx)
 	volume_unref(v);
 }
 
-void replica_read_serve(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq,
-			const void *msg)
+static void begin_read(struct volume *v, struct rpc_req *rq, const struct msg_read_replica_req *m,
+		       bool is_object)
 {
-	const struct msg_read_replica_req *m = msg;
 	bool is_valid = m->len <= WIRE_BLOB_MAX && m->off <= INODE_SIZE_MAX;
 	struct replica_read *rd = is_valid ? malloc(sizeof(*rd) + m->len) : NULL;
 	ssize_t n;
 
-	(void)conn;
 	if (!rd) {
 		rpc_reply(rq, is_valid ? -ENOMEM : -EINVAL, NULL);
 		return;
@@ -92,12 +103,41 @@ void replica_read_serve(struct volume *v, struct rpc_conn *conn, struct rpc_req 
 	*rd = (struct replica_read){ .job = { .run = prefetch, .done = prefetched, .ctx = rd },
 				     .v = v,
 				     .rq = rq,
-				     .msg = *m };
-	n = read_file(rd, true);
+				     .msg = *m,
+				     .is_object = is_object };
+	n = read_file(rd, !is_object || v->svc->conf.readers);
 	if (n != -EAGAIN || !v->svc->conf.readers || readers_do(v->svc->readers, &rd->job) < 0) {
 		answer(rd, n);
 		return;
 	}
 	v->refs++;
 	v->nr_workers++;
+}
+
+void replica_read_serve(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq,
+			const void *msg)
+{
+	(void)conn;
+	begin_read(v, rq, msg, false);
+}
+
+void replica_read_object(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq,
+			 const void *msg)
+{
+	const struct msg_object_get_req *m = msg;
+	struct dentry de = { 0 };
+	int r = source_is_trusted(v) && repl_config(v->repl)->is_data ?
+			dentry_check_name(m->entry) :
+			-EREMCHG;
+
+	(void)conn;
+	if (!r)
+		r = dentry_load(store_view(v->store), INODE_ROOT, m->entry, &de);
+	if (r < 0)
+		rpc_reply(rq, r == -ENOENT && !volume_may_answer(v) ? -EREMCHG : r, NULL);
+	else
+		begin_read(v, rq,
+			   &(struct msg_read_replica_req){
+				   .ino = de.ino, .off = m->off, .len = m->len },
+			   true);
 }

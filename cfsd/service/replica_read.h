@@ -8,5 +8,8 @@
 
 void replica_read_serve(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq,
 			const void *msg);
+/* The same for a part of an object, on any replica of a data volume. */
+void replica_read_object(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq,
+			 const void *msg);
 
 #endif

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cfsd/objects/spreading.h"
 #include "cfsd/quota/cap_io.h"
 #include "cfsd/volume/commit.h"
 #include "cfsd/clients/fence.h"
@@ -125,6 +126,7 @@ void serve_forget(struct volume *v)
 	v->generation++;
 	fence_announce_end(v);
 	peers_end(v);
+	spreading_forget(v);
 	caps_release(&s->caps);
 	counting_release(&s->walker.counting);
 	ledger_release(&s->ledger);
@@ -178,6 +180,8 @@ static int start_fresh(struct volume *v, uint64_t epoch)
 	rollback_confirm(v, store_position(v->store));
 	move_io_started(v);
 	r = make_cores(v);
+	if (!r)
+		r = spreading_start(v);
 	if (!r)
 		r = table_io_load(v);
 	return r < 0 ? r : session_io_restore(v);

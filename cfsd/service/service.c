@@ -7,6 +7,8 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "cfsd/objects/fetch.h"
+#include "cfsd/objects/spreading.h"
 #include "cfsd/quota/cap_io.h"
 #include "cfsd/replica/copy_serve.h"
 #include "cfsd/replica/donors.h"
@@ -56,6 +58,9 @@ static const struct message_kind kinds[] = {
 	{ .type = MSG_copy_blocks, .needs = NEEDS_SERVER, .run = copy_serve_blocks },
 	{ .type = MSG_scrub_control, .needs = NEEDS_ADMISSION, .run = scrub_control },
 	{ .type = MSG_snapshot_control, .needs = NEEDS_ADMISSION, .run = snapshot_control },
+	{ .type = MSG_spread_stat, .needs = NEEDS_ADMISSION, .run = spreading_stat },
+	{ .type = MSG_object_space, .handle = spreading_serve_space },
+	{ .type = MSG_object_get, .handle = replica_read_object },
 	{ .type = MSG_scrub_blocks, .handle = scrub_serve_blocks },
 	{ .type = MSG_scrub_assign, .handle = scrub_serve_assign },
 	{ .type = MSG_scrub_keys, .handle = scrub_serve_keys },
@@ -332,8 +337,11 @@ int file_service_new(const struct file_service_conf *conf, const struct file_ser
 	if (!r)
 		r = readers_new(conf->loop, conf->readers, &svc->readers);
 	if (!r)
+		r = fetch_start(svc);
+	if (!r)
 		r = open_doors(svc);
 	if (r < 0) {
+		fetch_stop(svc);
 		readers_free(svc->readers);
 		reading_tables_free(svc->tables);
 		free(svc);
@@ -399,6 +407,7 @@ void file_service_free(struct file_service *svc)
 	while (svc->volumes)
 		drive_end(svc->volumes);
 	disk_io_finish(svc, true);
+	fetch_stop(svc);
 	readers_free(svc->readers);
 	reading_tables_free(svc->tables);
 	wish_refuse_all(svc);

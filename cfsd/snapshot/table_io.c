@@ -12,7 +12,9 @@ int table_io_load(struct volume *v)
 	_cleanup_free_ struct snapshot_table *t = malloc(sizeof(*t));
 	int r = t ? snapshot_table_load(store_view(v->store), t) : -ENOMEM;
 
-	if (!r && snapshot_first_removed(t))
+	/* Blocks that were saved by sharing objects have no key `p`, so that sync is repeated too.
+	 */
+	if (!r && (snapshot_first_removed(t) || (t->nr && v->serving->objects.has_maps)))
 		v->serving->snapshots.unsynced_removal_lsn = store_position(v->store).lsn;
 	if (!r)
 		v->serving->snapshots.table = TAKE_PTR(t);

@@ -7,6 +7,7 @@
 #include "cfsd/volume/room_io.h"
 #include "cluster/config/junction.h"
 #include "fs/inode/inode.h"
+#include "fs/objects/translate.h"
 #include "fs/snapshot/capture.h"
 #include "common/nsec.h"
 
@@ -101,16 +102,35 @@ static int keep_for_snapshots(struct volume *v)
 	return r < 0 || !versions.meta.len ? r : batch_append(&v->txn.meta, versions.meta.buf, versions.meta.len);
 }
 
+int commit_unchanged(struct volume *v, int built)
+{
+	int r = built < 0 ? built : txn_error(&v->txn);
+
+	if (!r && !txn_is_empty(&v->txn))
+		r = make_record(v, &v->txn);
+	txn_clear(&v->txn);
+	return r;
+}
+
+int commit_translate(struct volume *v)
+{
+	struct object_service *s = &v->serving->objects;
+
+	s->has_maps |= v->txn.parts.len > 0;
+	return s->has_maps ? map_translate(store_view(v->store), nsec_now() / NSEC_PER_SEC, &v->txn) : 0;
+}
+
 int commit_txn(struct volume *v, int built)
 {
 	int r = built < 0 ? built : txn_error(&v->txn);
 
 	if (!r && v->serves && snapshot_newest(v->serving->snapshots.table))
 		r = keep_for_snapshots(v);
-	if (!r && !txn_is_empty(&v->txn))
-		r = make_record(v, &v->txn);
-	txn_clear(&v->txn);
-	return r;
+	if (!r && v->serves && (v->txn.extents.len || v->txn.parts.len)) {
+		object_service_note_change(&v->serving->objects, &v->txn, volume_now_ms(v));
+		r = commit_translate(v);
+	}
+	return commit_unchanged(v, r);
 }
 
 void commit_note(struct volume *v, const struct meta_key *k, const void *val, size_t len)

@@ -13,6 +13,9 @@ struct op_env commit_env(struct volume *v);
  * empty afterwards. 0, BUILT, or -EREMCHG: this node serves no more, or the copy broke and nothing is known.
  */
 int commit_txn(struct volume *v, int built);
+/* Its last two steps, for a record that only moves contents, and so concerns no snapshot. */
+int commit_translate(struct volume *v);
+int commit_unchanged(struct volume *v, int built);
 /* Notes for the next server what a session holds (VAL NULL: no more). It is committed at the next tick, at the latest. */
 void commit_note(struct volume *v, const struct meta_key *k, const void *val, size_t len);
 /* Comes before an answer that relies on a note. -EREMCHG: they cannot be committed now, and stay. */

@@ -66,6 +66,13 @@ void data_loss_note(struct volume *v, unsigned causes)
 	v->data_loss.unsaved |= causes;
 }
 
+bool data_loss_is_open(struct volume *v)
+{
+	struct data_loss loss;
+
+	return v->data_loss.unsaved || load(v->store, &loss) < 0 || loss.causes;
+}
+
 int data_loss_store(struct store *s, unsigned causes)
 {
 	BATCH_SCOPE(b);

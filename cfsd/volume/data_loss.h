@@ -18,6 +18,8 @@ int data_loss_store(struct store *s, unsigned causes);
 /* Warns once in each term as primary that blocks are served although they fail their checksums. */
 void data_loss_warn_uncertain(struct volume *v);
 void data_loss_tick(struct volume *v);
+/* Is there a loss that nobody has acknowledged? True in doubt. */
+bool data_loss_is_open(struct volume *v);
 
 /* The field "loss" of wire/scrub.h. NULL: the record cannot be read. */
 json_t *data_loss_json(struct volume *v);

@@ -25,6 +25,7 @@ void request_unref(struct request *r)
 	if (--r->refs)
 		return;
 	wire_writer_release(&r->scratch);
+	wire_writer_release(&r->fetched.parts);
 	reading_free(r->reading);
 	free(r->own);
 	free(r->text);

@@ -40,6 +40,7 @@ struct request {
 	uint64_t orphan;     /* the removed file for which it has last waited in WAIT_USAGE */
 	uint64_t ticket;     /* This was the last ask for a cap when it lacked one first. */
 	struct save_progress saved;
+	struct fetched_parts fetched;
 	bool has_synced; /* by sync_start_and_retry() */
 	bool was_read;
 	struct reading *reading; /* that has filled `rep`, and is not accepted yet; freed with it */

@@ -15,6 +15,7 @@
 #include "cfsd/store/reading.h"
 #include "cfsd/core/read_wait.h"
 #include "cfsd/core/repl.h"
+#include "cfsd/volume/object_service.h"
 #include "cfsd/volume/rollback.h"
 #include "cfsd/volume/snapshot_service.h"
 #include "cfsd/volume/host.h"
@@ -37,6 +38,7 @@ enum request_wait {
 	WAIT_USAGE, /* until it is known what is in use, which can take many seconds (quota_io.h) */
 	WAIT_CAP,  /* until the root filesystem's server has said how much of a limit of the cluster may be used here (cap_io.h) */
 	WAIT_SNAPSHOT, /* until blocks are saved, the ship before it has run, or a snapshot is taken (cfsd/snapshot/) */
+	WAIT_OBJECTS, /* until parts of objects have come (cfsd/objects/fetch.h) */
 	WAIT_READER, /* until another thread has read for it (reading_io.h) */
 	WAIT_TURN, /* only for the pump */
 	/* it has run, and its answer waits */
@@ -91,6 +93,7 @@ struct serving {
 	uint64_t expect_ms;   /* after a planned move the members must be here by then */
 	struct walker walker;
 	struct snapshot_service snapshots;
+	struct object_service objects;
 	struct caps caps;
 	uint64_t ask_at_ms;   /* An ask for a cap has failed, and WAIT_CAP is tried again then; 0: none has. */
 	struct ledger ledger; /* Only the root filesystem uses it. */
@@ -296,6 +299,8 @@ struct file_service {
 	struct volume *closing; /* disk_io.h */
 	struct reading_tables *tables;
 	struct readers *readers;
+	struct object_client *objects;
+	struct object_cache *object_cache;
 	struct service_door *doors; /* contexts of the handlers */
 	struct wish *wishes;	    /* of those who wait until they are fulfilled */
 	struct retry *retries;	    /* of copies that could not be opened, by filesystem */

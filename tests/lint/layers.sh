@@ -28,7 +28,7 @@ cfsd: fs cluster wire common
 	cfsd
 	cfsd/external
 	cfsd/service
-	cfsd/snapshot
+	cfsd/snapshot cfsd/objects
 	cfsd/quota
 	cfsd/clients
 	cfsd/replica
@@ -43,7 +43,7 @@ fuse: fs cluster wire common
 	fuse/snapshot
 	fuse/request
 	fuse/delegation
-	fuse/coherence
+	fuse/coherence fuse/objects
 	fuse/state
 	fuse/cache
 	fuse/restart

@@ -1,0 +1,164 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "cfsd/objects/job.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "cfsd/core/pace.h"
+#include "cfsd/replica/sync.h"
+#include "cfsd/volume/commit.h"
+#include "common/log.h"
+#include "fs/inode/inode.h"
+#include "fs/objects/catalog.h"
+#include "fs/objects/client.h"
+
+enum { RATE_DEFAULT = 100 << 20, LOG_MS = 60000 };
+
+const struct config_fs *job_settings(const struct volume *v)
+{
+	return config_fs_by_id(v->svc->config, v->fs);
+}
+
+void job_wake(struct volume *v)
+{
+	v->serving->objects.is_due = true;
+	volume_wake(v);
+}
+
+/* ---- calls ---- */
+
+static void call_done(void *ctx, int status, struct wire_blob result)
+{
+	struct job_call *c = ctx;
+
+	c->status = result.len ? wire_put_bytes(&c->result, result.p, result.len) : status;
+	job_wake(c->v);
+}
+
+void job_call_start(struct volume *v, struct job_call *c, const struct object_request *rq)
+{
+	job_call_release(c);
+	c->v = v;
+	c->status = object_call(v->svc->objects, rq, call_done, c, &c->call);
+}
+
+void job_put(struct volume *v, struct job_call *c, const struct wire_object *o, const void *bytes)
+{
+	const struct object_request rq = { .verb = OBJECT_PUT,
+					   .place = o->place,
+					   .name = object_name(v->fs, o),
+					   .data = { bytes, o->size } };
+
+	job_call_start(v, c, &rq);
+}
+
+void job_call_release(struct job_call *c)
+{
+	object_call_cancel(&c->call);
+	wire_writer_release(&c->result);
+	*c = (struct job_call){ 0 };
+}
+
+/* ---- the rate, and errors ---- */
+
+bool job_is_allowed(const struct volume *v)
+{
+	return v->serving->objects.due_us / 1000 <= volume_now_ms(v);
+}
+
+void job_count(struct volume *v, uint64_t bytes)
+{
+	struct object_service *s = &v->serving->objects;
+
+	s->due_us = pace_next_us(s->due_us, volume_now_ms(v), bytes,
+				 job_settings(v)->rate ?: RATE_DEFAULT);
+}
+
+void job_report(struct volume *v, const char *what, int status)
+{
+	struct object_service *s = &v->serving->objects;
+	const bool is_repeated = s->error == -status;
+
+	if (status == -EREMCHG)
+		return;
+	s->error = -status;
+	if (!status || !is_repeated || (s->logged_ms && volume_now_ms(v) < s->logged_ms + LOG_MS))
+		return;
+	s->logged_ms = volume_now_ms(v);
+	log_warn("fs", "%s: cannot %s: %s. The data stays where it is; see 'cfs status'", v->name,
+		 what, strerror(-status));
+}
+
+/* ---- records ---- */
+
+static void synced(struct volume *v, int status)
+{
+	struct object_service *s = &v->serving->objects;
+
+	if (status < 0)
+		s->sync_at_ms = volume_now_ms(v) + JOB_RETRY_MS;
+	else
+		s->durable_lsn = s->syncing_lsn;
+	s->syncing_lsn = 0;
+	s->is_due = true;
+}
+
+bool job_is_durable(struct volume *v, uint64_t lsn)
+{
+	struct object_service *s = &v->serving->objects;
+
+	if (lsn > s->durable_lsn && !s->syncing_lsn && volume_now_ms(v) >= s->sync_at_ms &&
+	    !sync_start_own(v, INODE_ROOT, synced))
+		s->syncing_lsn = store_position(v->store).lsn;
+	return lsn <= s->durable_lsn;
+}
+
+int job_stamp(struct volume *v, uint64_t ino)
+{
+	struct inode in;
+	int r = inode_load_stored(store_view(v->store), ino, &in);
+
+	if (r < 0)
+		return r;
+	in.stamp = commit_env(v).pos;
+	inode_save(&v->txn, &in);
+	return 0;
+}
+
+int job_commit(struct volume *v, struct map_edit *e, int built)
+{
+	return commit_unchanged(v, built < 0 ? built : map_edit_finish(e, &v->txn.meta));
+}
+
+void job_discard(struct volume *v, const struct wire_object *o)
+{
+	MAP_EDIT(e, store_view(v->store));
+
+	job_commit(v, &e, catalog_add_garbage(&e.keys, o));
+}
+
+/* ---- passes ---- */
+
+bool key_pass_begin(struct volume *v, struct key_pass *pass, uint8_t kind, uint64_t pause_ms)
+{
+	if (!pass->next.len && (!pass->ended_ms || volume_now_ms(v) >= pass->ended_ms + pause_ms))
+		pass->next = *KEY_KIND(kind);
+	return pass->next.len;
+}
+
+void key_pass_end(struct volume *v, struct key_pass *pass)
+{
+	pass->next.len = 0;
+	pass->ended_ms = volume_now_ms(v);
+}
+
+bool key_pass_next(struct volume *v, struct key_pass *pass, struct view_scan *s)
+{
+	if (!view_next(s)) {
+		key_pass_end(v, pass);
+		return false;
+	}
+	pass->next = meta_key_copy(s->at.key, s->at.klen);
+	meta_key_behind(&pass->next);
+	return true;
+}

@@ -1,0 +1,157 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "cfsd/objects/sweep.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "cfsd/objects/job.h"
+#include "cfsd/volume/data_loss.h"
+#include "cluster/config/junction.h"
+#include "fs/objects/catalog.h"
+
+enum { FIRST_MS = 3600000, RETRY_MS = 600000, DAY_MS = 86400000 };
+
+/* The data volumes in order, and then the tiers. 0 at the end. */
+static uint32_t next_place(const struct volume *v, uint32_t after)
+{
+	const struct tier_ops *tiers = v->svc->conf.tiers;
+	const struct config *c = v->svc->config;
+	uint32_t tier;
+
+	for (size_t i = 0; i < c->nr_fs; i++)
+		if (c->fs[i].is_data && c->fs[i].id > after)
+			return c->fs[i].id;
+	tier = tiers ? tiers->next(c, after & PLACE_TIER ? after & ~PLACE_TIER : 0) : 0;
+	return tier ? tier | PLACE_TIER : 0;
+}
+
+/* The next name is the first of filesystem FS, or of a later one. */
+static void skip_to(struct sweep *s, uint32_t fs)
+{
+	snprintf(s->after.text, sizeof(s->after.text), "%08" PRIx32, fs);
+}
+
+static void leave_place(struct volume *v, struct sweep *s)
+{
+	s->place = next_place(v, s->place);
+	skip_to(s, v->fs);
+	if (!s->place && s->has_failed)
+		s->due_ms = MIN(s->due_ms, volume_now_ms(v) + RETRY_MS);
+}
+
+/* Could a row still come to name it? */
+static bool is_being_written(const struct serving *s, const struct wire_object *o)
+{
+	for (size_t i = 0; i < MOVER_JOBS; i++)
+		if (object_is_same(&s->objects.mover.jobs[i].object, o))
+			return true;
+	for (size_t i = 0; i < RELOCATION_JOBS; i++)
+		if (object_is_same(&s->objects.relocation.jobs[i].to, o))
+			return true;
+	return tenure_alive(&s->tenures, o->writer);
+}
+
+/*
+ * A primary that has been replaced would take its successor's objects for garbage. It cannot make
+ * that durable, so it deletes none.
+ */
+static int check_object(struct volume *v, struct map_edit *e, struct wire_object o)
+{
+	struct catalog_entry entry;
+	int r = catalog_load(&e->keys.view, &o, &entry);
+
+	if (r ? r != -ENOENT : entry.object.copy == o.copy)
+		return r;
+	o.place = v->serving->objects.sweep.place;
+	o.size = 1; /* It is unknown, and the usage has to show that there is garbage. */
+	return is_being_written(v->serving, &o) ? 0 : catalog_add_garbage(&e->keys, &o);
+}
+
+/* 1: the place may have more; 0: it has not; -errno. */
+static int take_names(struct volume *v, struct sweep *s)
+{
+	struct wire_blob names = wire_blob_of(&s->call.result);
+	const struct object_name before = s->after;
+	MAP_EDIT(e, store_view(v->store));
+	struct wire_object o;
+	const char *name;
+	uint32_t fs = 0;
+	int r = 0;
+
+	for (size_t i = 0; !r && i < OBJECT_NAMES_MAX && (name = object_names_next(&names)); i++) {
+		snprintf(s->after.text, sizeof(s->after.text), "%s", name);
+		if (!object_name_parse(name, &fs, &o))
+			continue;
+		if (fs == v->fs)
+			r = check_object(v, &e, o);
+		else if (v->fs == JUNCTION_ROOT_FS && config_fs_was_destroyed(v->svc->config, fs))
+			r = wire_put_bytes(&s->names, name, sizeof(struct object_name));
+		else
+			skip_to(s, fs + 1);
+	}
+	r = job_commit(v, &e, r);
+	return r < 0 ? r :
+		       strcmp(before.text, s->after.text) < 0 &&
+			       (v->fs == JUNCTION_ROOT_FS || fs <= v->fs);
+}
+
+static void step(struct volume *v, struct sweep *s)
+{
+	struct object_request rq = { .verb = OBJECT_LIST, .place = s->place };
+	int more = s->call.status ?: 1;
+
+	s->names.len = 0;
+	if (more > 0 && s->is_listing)
+		more = take_names(v, s);
+	job_call_release(&s->call);
+	s->has_failed |= more < 0;
+	s->is_listing = more > 0 && !s->names.len;
+	if (more <= 0) {
+		leave_place(v, s);
+		return;
+	}
+	if (s->names.len)
+		rq.verb = OBJECT_DELETE;
+	rq.name = s->after;
+	rq.data = wire_blob_of(&s->names);
+	job_call_start(v, &s->call, &rq);
+}
+
+static uint64_t count_destroyed(const struct config *c)
+{
+	return MAX(c->last_fs_id, c->fs[c->nr_fs - 1].id) - c->nr_fs;
+}
+
+void sweep_tick(struct volume *v)
+{
+	const uint64_t now = volume_now_ms(v),
+		       nr_destroyed = v->fs == JUNCTION_ROOT_FS ? count_destroyed(v->svc->config) :
+								  0;
+	struct sweep *s = &v->serving->objects.sweep;
+
+	if (!s->due_ms)
+		s->due_ms = now + FIRST_MS;
+	if (s->place ? !!s->call.call : now < s->due_ms && nr_destroyed == s->nr_destroyed)
+		return;
+	/* Lost metadata may have named these objects, and a better replica or backup may turn up.
+	 */
+	if (data_loss_is_open(v))
+		return;
+	if (s->place) {
+		step(v, s);
+		return;
+	}
+	s->due_ms = now + DAY_MS;
+	s->nr_destroyed = nr_destroyed;
+	s->has_failed = false;
+	leave_place(v, s);
+}
+
+void sweep_release(struct object_service *s)
+{
+	job_call_release(&s->sweep.call);
+	wire_writer_release(&s->sweep.names);
+}

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "cfsd/volume/object_service.h"
+
+#include <sys/param.h>
+
+static void spoil_moves(struct object_service *s, uint64_t ino, uint64_t off, uint64_t end)
+{
+	const uint64_t chunk = object_sizes()->chunk;
+
+	for (struct mover_job *job = s->mover.jobs; job < s->mover.jobs + MOVER_JOBS; job++)
+		job->is_changed |= job->ino == ino && off < (job->index + 1) * chunk &&
+				   job->index * chunk < end;
+}
+
+/* A cut can leave a small rest of an object only at its ends. */
+static void queue_chunks(struct object_service *s, const struct extent *e, uint64_t now_ms)
+{
+	const struct object_sizes *sizes = object_sizes();
+	const uint64_t first = e->off / sizes->chunk,
+		       last = (e->off + MAX(e->len, 1) - 1) / sizes->chunk;
+
+	if (e->off + e->len <= sizes->kept || e->kind == EXTENT_RESERVE)
+		return;
+	for (uint64_t i = first; i < last && (i == first || e->kind != EXTENT_PUNCH); i++)
+		chunk_queue_add(&s->mover.queue, e->ino, i, now_ms);
+	chunk_queue_add(&s->mover.queue, e->ino, last, now_ms);
+}
+
+void object_service_note_change(struct object_service *s, const struct txn *txn, uint64_t now_ms)
+{
+	struct extent e;
+
+	for (size_t at = 0; extent_next(txn->extents.buf, txn->extents.len, &at, &e) > 0;) {
+		const bool cuts = e.kind == EXTENT_TRUNCATE || e.kind == EXTENT_REMOVE;
+
+		/* A move ends at the old size, so appends and their parts leave it right. */
+		if (e.kind != EXTENT_APPEND)
+			spoil_moves(s, e.ino, e.off, cuts ? UINT64_MAX : e.off + e.len);
+		if (s->is_spreading)
+			queue_chunks(s, &e, now_ms);
+	}
+}

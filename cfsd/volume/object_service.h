@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What a primary keeps in memory about its filesystem's objects. cfsd/objects/ works on it. */
+#ifndef CFS_CFSD_VOLUME_OBJECT_SERVICE_H
+#define CFS_CFSD_VOLUME_OBJECT_SERVICE_H
+
+#include "cfsd/core/chunk_queue.h"
+#include "fs/objects/packing.h"
+
+struct object_call;
+struct volume;
+
+enum { MOVER_JOBS = 4, RELOCATION_JOBS = 4 };
+
+/* A call whose result the pump takes (cfsd/objects/job.h). */
+struct job_call {
+	struct volume *v;
+	struct object_call *call; /* NULL once it has ended */
+	int status;
+	struct wire_writer result;
+};
+
+/* The parts of objects that a request or a job has got so far (cfsd/objects/fetch.h). */
+struct fetched_parts {
+	struct volume *v;
+	bool is_for_user;
+	uint64_t since_ms; /* it has been waiting; 0: it has not */
+	struct wire_writer parts;
+};
+
+enum job_state { JOB_FREE, JOB_READING, JOB_PUTTING };
+
+/* A chunk on its way into an object. */
+struct mover_job {
+	enum job_state state;
+	uint64_t ino, index;
+	bool is_changed; /* since it was planned */
+	bool is_warming; /* A worker brings it into memory. */
+	struct packing packing;
+	struct fetched_parts fetched;
+	void *bytes;
+	struct wire_object object;
+	struct job_call put;
+};
+
+/* An object on its way to another place. */
+struct relocation_job {
+	enum job_state state;
+	struct wire_object from, to;
+	bool is_to_tier;
+	void *bytes;
+	struct job_call put;
+};
+
+/* A walk over keys of one kind, a few in each step. */
+struct key_pass {
+	struct meta_key next; /* empty between two passes */
+	uint64_t ended_ms;
+};
+
+struct collector {
+	struct key_pass pass;
+	struct wire_object *objects; /* of one step of the pass, by place and name */
+	size_t nr_objects, nr_done, nr_asked;
+	uint64_t lsn; /* They were garbage here. */
+	struct wire_writer names;
+	struct job_call deletion;
+};
+
+/* All zero when serving begins. */
+struct object_service {
+	bool has_maps; /* The filesystem has had some. */
+	bool is_spreading; /* as of the last tick */
+	bool is_due; /* The pump has to look at the jobs. */
+	uint64_t writer, last_number; /* of the primary's own objects */
+	uint64_t due_us; /* the rate of all jobs together */
+	uint64_t durable_lsn, syncing_lsn, sync_at_ms;
+	int error; /* of the last job */
+	uint64_t logged_ms, lost_ms;
+
+	/* What the keys `u` said at that time. */
+	struct {
+		uint64_t ms, lsn, version, changed_ms;
+		bool has_objects, has_misplaced, has_garbage[2]; /* on volumes, in tiers */
+	} usage;
+
+	struct chunk_mover {
+		struct chunk_queue queue;
+		struct mover_job jobs[MOVER_JOBS];
+		bool is_short; /* of space on the filesystem's own disks */
+		uint64_t awaited_ms, moved_ms, retry_at_ms;
+		uint64_t scan_ino, scan_off; /* the search for chunks; 0: none runs */
+		uint64_t scanned_ms;
+		struct key_pass wasteful;
+	} mover;
+
+	struct write_back {
+		struct key_pass pass;
+		uint64_t pass_lsn; /* when it began; 0: it has left some rows */
+		uint64_t ino,
+			serial; /* `rows` are being synced, and none was younger; ino 0: none are */
+		struct map_rows rows;
+		bool is_syncing;
+		struct fetched_parts fetched;
+	} write_back;
+
+	struct key_pass cuts;
+	uint64_t cuts_lsn;
+	struct collector
+		collectors[2]; /* as `has_garbage`, so that a tier's outage holds up no volume */
+
+	struct relocation {
+		struct key_pass pass;
+		struct relocation_job jobs[RELOCATION_JOBS];
+		struct wire_object *used; /* were read lately */
+		size_t nr_used;
+		uint64_t retry_at_ms;
+	} relocation;
+
+	struct sweep {
+		uint64_t due_ms;
+		uint64_t nr_destroyed; /* filesystems, at the start of the last sweep */
+		uint32_t place; /* 0: none runs */
+		bool is_listing, has_failed;
+		struct object_name after;
+		struct wire_writer names;
+		struct job_call call;
+	} sweep;
+};
+
+/* Before TXN is translated: queues the chunks that it writes, and spoils the moves that it
+ * overtakes. */
+void object_service_note_change(struct object_service *s, const struct txn *txn, uint64_t now_ms);
+
+#endif

@@ -100,7 +100,7 @@ static void keep_fresh(struct lender *ld)
 	if (!left || left >= RENEW_MS || ld->renewal.req)
 		return;
 	ld->question.ino = FUSE_ROOT_ID;
-	ld->renewal = (struct client_op){ .type = MSG_statfs, .req = &ld->question, .done = on_renewed };
+	ld->renewal = (struct client_op){ .type = MSG_statfs, .req = &ld->question, .done = on_renewed, .core.overtakes = true };
 	client_submit(ld->t->client, &ld->renewal);
 }
 

@@ -7,7 +7,9 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "common/cleanup.h"
 #include "common/log.h"
+#include "fuse/objects/upload.h"
 #include "fuse/restart/cargo.h"
 
 /*
@@ -15,6 +17,8 @@
  * dozen changes cost this one.
  */
 enum { GATHER_MS = 4, GATHERS_MAX = 3, COMPANY = 8 };
+/* Bulk writes wait longer, so that they fill an object. A ship waits at most UPLOAD_MS for that to be stored. */
+enum { BULK_GATHERS_MAX = 25, BULK_BYTES = 8 << 10, UPLOAD_MS = 15000, NOTICE_MS = 300 };
 /* Not even a soft mount gives a ship up: its programs were answered. */
 #define NEVER_MS (UINT64_MAX / 2)
 
@@ -24,6 +28,8 @@ struct ship {
 	struct msg_ship_req msg;
 	struct cargo *cargo; /* NULL: it has only handovers */
 	struct cargo_packed packed;
+	struct upload *upload;
+	uint64_t launched_ms;
 	struct wire_writer handovers;
 	struct ship *prev, *next;
 };
@@ -36,6 +42,10 @@ struct ships {
 	struct wire_writer handovers; /* the same */
 	unsigned nr_gathers;	      /* So often the next ship has waited GATHER_MS, */
 	unsigned nr_loaded;	      /* and so many changes have come in the current wait. */
+	size_t bulk_bytes;	      /* of the next ship */
+	uv_timer_t notice_timer;      /* runs while a ship waits for its object */
+	struct client_op notice;      /* under way while it has a request */
+	struct msg_ship_req notice_msg;
 	struct ship *under_way;	      /* by their numbers */
 	size_t nr_cargoes;
 	uint64_t lost_first, lost_last; /* numbers of the ships that were lost last; 0: none */
@@ -106,6 +116,7 @@ static void drop_cargo(struct ships *s, struct cargo *c)
 static void ship_free(struct ships *s, struct ship *sh)
 {
 	DL_DELETE(s->under_way, sh);
+	upload_free(sh->upload);
 	txn_release(&sh->packed.own);
 	wire_writer_release(&sh->handovers);
 	free(sh);
@@ -129,7 +140,41 @@ static void on_arrival(struct client_op *op, int status, const void *rep)
 	t->ships->arrived(t);
 }
 
-static void launch(struct ships *s, struct cargo *cargo, uint8_t flags)
+static void on_uploaded(void *ctx)
+{
+	struct ship *sh = ctx;
+
+	client_release(sh->t->client, &sh->op);
+}
+
+static void on_noticed(struct client_op *op, int status, const void *rep)
+{
+	(void)status, (void)rep;
+	op->req = NULL;
+}
+
+/* A server that has recalled the tenure would take a mount without ships for a dead one. */
+static void watch_uploads(uv_timer_t *timer)
+{
+	struct ships *s = timer->data;
+	struct ship *sh = s->under_way;
+
+	while (sh && !sh->op.core.is_held)
+		sh = sh->next;
+	if (!sh) {
+		uv_timer_stop(timer);
+	} else if (sh->op.refusal || uv_now(timer->loop) >= sh->launched_ms + UPLOAD_MS) {
+		upload_free(TAKE_PTR(sh->upload));
+		on_uploaded(sh);
+	} else if (!s->notice.req) {
+		s->notice_msg = (struct msg_ship_req){ .tenure = sh->msg.tenure, .flags = SHIP_COMING };
+		s->notice = (struct client_op){ .type = MSG_ship, .req = &s->notice_msg, .done = on_noticed, .core.overtakes = true };
+		client_submit(s->t->client, &s->notice);
+	}
+}
+
+/* Only a cargo that IS_NEW may become an object, because an earlier daemon may have used its name. */
+static void launch(struct ships *s, struct cargo *cargo, uint8_t flags, bool is_new)
 {
 	struct ship *sh = or_abort(calloc(1, sizeof(*sh)));
 	struct fstree *t = s->t;
@@ -147,6 +192,11 @@ static void launch(struct ships *s, struct cargo *cargo, uint8_t flags)
 					 .extents = sh->packed.extents,
 					 .handovers = { sh->handovers.buf, (uint32_t)sh->handovers.len } };
 	sh->op = (struct client_op){ .type = MSG_ship, .req = &sh->msg, .done = on_arrival, .core.soft_ms = NEVER_MS };
+	sh->upload = is_new ? upload_begin(t, &sh->msg, on_uploaded, sh) : NULL;
+	sh->op.core.is_held = sh->upload;
+	sh->launched_ms = uv_now(t->loop);
+	if (sh->upload && !uv_is_active((uv_handle_t *)&s->notice_timer))
+		uv_timer_start(&s->notice_timer, watch_uploads, NOTICE_MS, NOTICE_MS);
 	DL_APPEND(s->under_way, sh);
 	client_submit_ship(t->client, &sh->op, sh->msg.number);
 }
@@ -160,7 +210,7 @@ void ships_send(struct fstree *t)
 		return;
 	s->loading = NULL;
 	uv_timer_stop(&s->timer);
-	launch(s, cargo, 0);
+	launch(s, cargo, 0, cargo);
 }
 
 void ships_send_last(struct fstree *t, void (*add)(struct fstree *t))
@@ -168,7 +218,7 @@ void ships_send_last(struct fstree *t, void (*add)(struct fstree *t))
 	assert(!t->ships->loading);
 	if (add)
 		add(t);
-	launch(t->ships, NULL, SHIP_LAST);
+	launch(t->ships, NULL, SHIP_LAST, false);
 }
 
 bool ships_owe(const struct fstree *t, uint64_t number)
@@ -189,7 +239,10 @@ static void on_timer(uv_timer_t *timer)
 	bool busy = s->nr_loaded >= COMPANY;
 
 	s->nr_loaded = 0;
-	if (!busy || ++s->nr_gathers == GATHERS_MAX)
+	s->nr_gathers++;
+	if (s->nr_gathers < BULK_GATHERS_MAX && s->bulk_bytes > s->nr_gathers * (size_t)BULK_BYTES)
+		return;
+	if (!busy || s->nr_gathers >= GATHERS_MAX)
 		ships_send(s->t);
 }
 
@@ -213,6 +266,7 @@ int ships_make_room(struct fstree *t, const struct txn *txn, uint64_t first_ino,
 	s->loading->first_ino = first_ino;
 	s->loading->end_ino = end_ino;
 	s->nr_gathers = s->nr_loaded = 0;
+	s->bulk_bytes = 0;
 	uv_timer_start(&s->timer, on_timer, GATHER_MS, GATHER_MS);
 	return 1;
 }
@@ -234,6 +288,7 @@ uint64_t ships_load(struct fstree *t, const struct txn *txn, const struct kept_a
 	}
 	cargo_add(c, txn);
 	t->ships->nr_loaded++;
+	t->ships->bulk_bytes += upload_is_bulk(t, txn) ? txn->extents.len : 0;
 	return c->number;
 }
 
@@ -347,7 +402,7 @@ static void inherit(struct ships *s)
 	for (struct cargo *c = left_behind(t, 0); c; c = left_behind(t, c->number)) {
 		forget_unloaded(t, c);
 		s->nr_cargoes++;
-		launch(s, c, 0);
+		launch(s, c, 0, false);
 	}
 	if (t->kept->tenure)
 		ships_send_last(t, NULL);
@@ -364,7 +419,8 @@ int ships_start(struct fstree *t, void (*arrived)(struct fstree *t))
 	s->t = t;
 	s->arrived = arrived;
 	uv_timer_init(t->loop, &s->timer);
-	s->timer.data = t->ships = s;
+	uv_timer_init(t->loop, &s->notice_timer);
+	s->notice_timer.data = s->timer.data = t->ships = s;
 	inherit(s);
 	return 0;
 }
@@ -379,8 +435,17 @@ static void timer_closed(uv_handle_t *h)
 	free(s);
 }
 
+static void notice_timer_closed(uv_handle_t *h)
+{
+	uv_close((uv_handle_t *)&((struct ships *)h->data)->timer, timer_closed);
+}
+
 void ships_stop(struct fstree *t)
 {
-	if (t->ships)
-		uv_close((uv_handle_t *)&t->ships->timer, timer_closed);
+	if (!t->ships)
+		return;
+	for (struct ship *sh = t->ships->under_way; sh; sh = sh->next)
+		upload_free(TAKE_PTR(sh->upload));
+	uv_timer_stop(&t->ships->timer);
+	uv_close((uv_handle_t *)&t->ships->notice_timer, notice_timer_closed);
 }

@@ -353,7 +353,7 @@ static void take(struct tenure *te, const struct request *rq, uint64_t ino, cons
 					      .inodes = inodes_wanted(te, rq, ino),
 					      .numbers = !owned_numbers_left(te->owned) && op_needs(rq->op.type, &rq->msg).names[0].parent,
 					      .quotas = { te->quotas.buf, (uint32_t)te->quotas.len } };
-	te->take = (struct client_op){ .type = MSG_take, .req = &te->question, .done = on_taken };
+	te->take = (struct client_op){ .type = MSG_take, .req = &te->question, .done = on_taken, .core.overtakes = !ino && te->begun };
 	client_submit(te->t->client, &te->take);
 }
 

@@ -9,6 +9,7 @@
 #include "cluster/config/times.h"
 #include "fs/ops/content.h"
 #include "fuse/delegation/tenure.h"
+#include "fuse/objects/object_read.h"
 #include "wire/fileop.h"
 
 enum { CONNECT_MS = 1000, ANSWER_MS = 100, PAUSE_MS = 1000 };
@@ -123,10 +124,23 @@ static bool holds_file(const struct request *rq, struct wire_attr *ret_attr)
 	       fstree_cached_attr(t, rq->ino, ret_attr);
 }
 
+/* The mount holds the file, and DATA is of that state. */
+static void answer(struct request *rq, request_done done, struct wire_blob data)
+{
+	uint32_t tokens = TOKEN_DATA;
+
+	if (vnode_find(rq->t->vnodes, rq->ino)->nr_mappable)
+		tokens |= TOKEN_STORE;
+	/* Lost locks and lost changes fail a read wherever it goes. */
+	rq->op = (struct client_op){ .type = MSG_read, .req = &rq->msg };
+	rq->stamp = cache_stamp(rq->t->cache);
+	done(rq, client_check(rq->t->client, &rq->op),
+	     &(struct msg_read_rep){ .data = data, .tokens = tokens });
+}
+
 static void finish(const struct call *call, int status, const struct msg_read_replica_rep *rep)
 {
 	struct request *rq = call->rq;
-	uint32_t tokens = TOKEN_DATA;
 	struct wire_attr attr;
 
 	if (status == -ETIMEDOUT || status == -EREMCHG || status == -ENOSYS)
@@ -136,13 +150,7 @@ static void finish(const struct call *call, int status, const struct msg_read_re
 		request_call(rq, MSG_read, call->done);
 		return;
 	}
-	if (vnode_find(rq->t->vnodes, rq->ino)->nr_mappable)
-		tokens |= TOKEN_STORE;
-	/* Lost locks and lost changes fail a read wherever it goes. */
-	rq->op = (struct client_op){ .type = MSG_read, .req = &rq->msg };
-	rq->stamp = cache_stamp(rq->t->cache);
-	call->done(rq, client_check(rq->t->client, &rq->op),
-		   &(struct msg_read_rep){ .data = rep->data, .tokens = tokens });
+	answer(rq, call->done, rep->data);
 }
 
 static void answered(void *ctx, int status, const void *rep)
@@ -162,15 +170,22 @@ static bool is_for_delegation(const struct request *rq, const struct wire_attr *
 	       (attr->size <= CONTENT_HEAD && tenure_owns(rq->t, rq->ino));
 }
 
-bool local_read_begin(struct request *rq, request_done done)
+bool local_read_begin(struct request *rq, request_done done, void (*again)(void *rq))
 {
 	const struct msg_read_req *want = &rq->msg.read;
 	struct local_reads *lr;
 	struct wire_attr attr;
+	enum object_read_result result;
+	struct wire_blob data;
 	struct call *call;
 
 	if (!holds_file(rq, &attr) || is_for_delegation(rq, &attr))
 		return false;
+	result = object_read(rq, attr.change, attr.ctime, again, &data);
+	if (result == OBJECT_READ_DONE)
+		answer(rq, done, data);
+	if (result != OBJECT_READ_UNKNOWN)
+		return true;
 	lr = connect_replica(rq->t);
 	call = lr ? malloc(sizeof(*call)) : NULL;
 	if (!call)

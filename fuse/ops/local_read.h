@@ -11,9 +11,10 @@
 
 /*
  * True: the replica is asked for rq->msg.read. Then DONE gets the answer as from request_call(),
- * or the request goes to the server after all.
+ * or the request goes to the server after all. The same holds for objects whose parts the mount
+ * knows; if it has to wait for them, it calls AGAIN.
  */
-bool local_read_begin(struct request *rq, request_done done);
+bool local_read_begin(struct request *rq, request_done done, void (*again)(void *rq));
 /* Requests that are under way are left, as client_free() leaves its own. */
 void local_reads_stop(struct fstree *t);
 

@@ -19,6 +19,7 @@
 #include "fuse/coherence/merge.h"
 #include "fuse/coherence/own_writes.h"
 #include "fuse/kernel/channel.h"
+#include "fuse/objects/object_read.h"
 #include "fuse/ops/atime.h"
 #include "fuse/ops/early.h"
 #include "fuse/ops/local_read.h"
@@ -74,6 +75,24 @@ static bool keeps_pages(const struct request *rq, struct vnode *in, uint32_t tok
 	return kept && (renewed || !in->nr_mappable);
 }
 
+static void read_done(struct request *rq, int status, const void *rep_);
+
+/* The server has said which objects have the bytes. */
+static void read_parts(struct request *rq, const struct msg_read_rep *rep)
+{
+	struct msg_read_rep filled = { .tokens = rep->tokens };
+	enum object_read_result result;
+
+	object_read_learn(rq, rep);
+	result = object_read(rq, rep->change, rep->ctime, read_again, &filled.data);
+	if (result == OBJECT_READ_DONE) {
+		read_done(rq, 0, &filled);
+	} else if (result == OBJECT_READ_UNKNOWN) {
+		rq->object_rounds++;
+		read_again(rq);
+	}
+}
+
 static void read_done(struct request *rq, int status, const void *rep_)
 {
 	struct vnode *in = vnode_find(rq->t->vnodes, rq->ino);
@@ -91,6 +110,10 @@ static void read_done(struct request *rq, int status, const void *rep_)
 	/* The change that the contents were taken back for may have happened meanwhile, and nobody would say so again. */
 	if (rq->revoked != in->nr_revoked || rq->missed_write) {
 		read_again(rq);
+		return;
+	}
+	if (rep->parts.len) {
+		read_parts(rq, rep);
 		return;
 	}
 	if (rep->data.len < rq->size)
@@ -123,8 +146,8 @@ static void read_go(struct request *rq)
 	rq->revoked = in->nr_revoked;
 	rq->missed_write = false;
 	rq->last_growth = rq->t->last_growth;
-	rq->msg.read.flags = in->nr_mappable ? READ_STORE : 0;
-	if (!early_waits(rq, read_go) && !early_answers(rq, read_done) && !local_read_begin(rq, read_done))
+	rq->msg.read.flags = (in->nr_mappable ? (uint32_t)READ_STORE : 0) | object_read_flags(rq);
+	if (!early_waits(rq, read_go) && !early_answers(rq, read_done) && !local_read_begin(rq, read_done, read_again))
 		request_call(rq, MSG_read, read_done);
 }
 
@@ -162,6 +185,7 @@ void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct
 	rq->msg.read.ino = rq->ino;
 	rq->msg.read.off = (uint64_t)off;
 	rq->bytes = rq->msg.read.len = (uint32_t)size;
+	object_read_note(rq);
 	t = rq->t;
 	read_again(rq);
 	atime_note_read(t, fstree_ino(t, ino), fi->flags);

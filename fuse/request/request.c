@@ -175,6 +175,18 @@ static void proof_made(struct request *rq, int status)
 		request_call(rq, rq->op.type, rq->done);
 }
 
+/* The server answers -EREMOTE when it has waited a while for an object. 0: it is to be asked again. */
+static int give_up_on_object(struct request *rq)
+{
+	const uint64_t now = uv_now(rq->t->loop), soft_ms = rq->t->m->conf.soft_ms;
+
+	if (!rq->remote_ms)
+		rq->remote_ms = now;
+	if (rq->op.core.given_up)
+		return -EINTR;
+	return !rq->freq || (soft_ms && now >= rq->remote_ms + soft_ms) ? -EIO : 0;
+}
+
 static void on_done(struct client_op *op, int status, const void *rep)
 {
 	struct request *rq = (struct request *)((char *)op - offsetof(struct request, op));
@@ -184,6 +196,10 @@ static void on_done(struct client_op *op, int status, const void *rep)
 		lend_change_ends(rq, status, rep);
 	if (rq->undo_log && rq->t->m->undo_repeats(rq, &status, rep))
 		return;
+	if (status == -EREMOTE && !(status = give_up_on_object(rq))) {
+		request_call(rq, rq->op.type, rq->done);
+		return;
+	}
 	if (proof_follows(rq, &status, proof_made))
 		return;
 	if (!status && op->core.change)

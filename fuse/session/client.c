@@ -284,6 +284,15 @@ int client_check(struct client *cl, struct client_op *op)
 	return op->refusal ? op->refusal : cl->conf.events->sending(cl->conf.tree, op);
 }
 
+/* The last ship that is sent before OP. */
+static uint64_t ship_before(const struct client *cl, const struct client_op *op)
+{
+	for (struct core_op *at = op->core.overtakes ? cl->core.queue : NULL; at; at = at->next)
+		if (at->is_held && at->number < op->core.number)
+			return op_of(at)->after;
+	return op->after;
+}
+
 static void do_send(struct client *cl, struct client_op *op)
 {
 	struct wire_ophdr *h = op->req; /* every file operation starts with it */
@@ -297,7 +306,7 @@ static void do_send(struct client *cl, struct client_op *op)
 				  .session = cl->conf.session,
 				  .slot = op->core.slot,
 				  .seq = op->core.seq,
-				  .after = op->after };
+				  .after = ship_before(cl, op) };
 	log_debug("client", "message %#x for filesystem %u", op->type, cl->conf.fs);
 	if (!r)
 		r = rpc_call(cl->conn, op->type, op->req, 0, on_reply, op);
@@ -408,6 +417,13 @@ void client_free_slot(struct client *cl, struct core_slot *slot)
 	if (!slot)
 		return;
 	slot->busy = false;
+	if (!cl->closing)
+		step(cl, &(struct core_event){ .kind = CORE_EV_TICK }, NULL);
+}
+
+void client_release(struct client *cl, struct client_op *op)
+{
+	op->core.is_held = false;
 	if (!cl->closing)
 		step(cl, &(struct core_event){ .kind = CORE_EV_TICK }, NULL);
 }

@@ -73,6 +73,8 @@ void client_submit(struct client *cl, struct client_op *op);
 /* What is submitted from now on must not overtake the ship NUMBER; or OP, which is that one. */
 void client_follow_ship(struct client *cl, uint64_t number);
 void client_submit_ship(struct client *cl, struct client_op *op, uint64_t number);
+/* OP was submitted with core.is_held, and may be sent now. */
+void client_release(struct client *cl, struct client_op *op);
 uint64_t client_last_ship(const struct client *cl);
 /* Was the filesystem destroyed? */
 bool client_is_gone(const struct client *cl);

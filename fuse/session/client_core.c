@@ -450,11 +450,15 @@ static bool take_slot(struct client_core *c, struct core_op *op)
 
 struct core_op *core_take(struct client_core *c, uint64_t now_ms)
 {
+	bool is_behind_held = false;
 	struct core_op *op;
 
 	if (c->state != CORE_READY)
 		return NULL;
 	DL_FOREACH(c->queue, op) {
+		is_behind_held |= op->is_held;
+		if (is_behind_held && !op->overtakes)
+			continue;
 		if ((!op->bytes || c->sent_bytes[op->change] < CORE_WINDOW_BYTES) && take_slot(c, op))
 			break;
 	}

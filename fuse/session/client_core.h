@@ -69,6 +69,8 @@ struct core_op {
 	struct core_slot *holds; /* of the change that this one completes the answer to */
 	bool change; /* needs a slot */
 	bool again;  /* the kernel asks a second time: an earlier daemon may have sent it */
+	bool is_held; /* It is not ready to be sent, and later operations wait behind it, */
+	bool overtakes; /* unless they depend on none before them. */
 	bool has_slot;
 	bool given_up; /* whoever wanted it does not any more: it is not sent again */
 	enum core_op_state state;

@@ -58,6 +58,8 @@ struct mount {
 	struct rpc *rpc;
 	struct confwatch *watch;
 	struct peers *peers; /* for /cluster/proc */
+	struct object_client *objects; /* fuse/objects/object_read.h makes both */
+	struct object_reads *object_reads;
 
 	struct fstree *trees, *by_tag[JUNCTION_TAGS]; /* those that were needed so far, until their filesystem is destroyed */
 	size_t nr_closing;    /* of their sessions */

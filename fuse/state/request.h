@@ -49,6 +49,8 @@ struct request {
 	int failure; /* of the first of several calls that failed */
 	uint64_t nr_changes; /* a sync of everything: the tree's count when it was asked for */
 	bool is_syncfs;	     /* That is the kernel's, not `cfs sync`. */
+	uint64_t remote_ms; /* when the server first said that it waits for an object */
+	uint8_t stream, object_rounds; /* READ: object_read.c */
 	bool plus;
 	bool is_statx; /* The GETATTR has come as FUSE_STATX. */
 	bool has_handle; /* The GETATTR is for a read or a seek. */

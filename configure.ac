@@ -67,6 +67,7 @@ CFS_PKG([MNL], [libmnl >= 1.0.4], [libmnl-dev])
 CFS_PKG([NFTABLES], [libnftables >= 1.0.2], [libnftables-dev])
 CFS_PKG([NL], [libnl-genl-3.0 >= 3.4], [libnl-genl-3-dev])
 CFS_PKG([EXPAT], [expat >= 2.4], [libexpat1-dev])
+CFS_PKG([CURL], [libcurl >= 7.68], [libcurl4-openssl-dev])
 CFS_PKG([NCURSES], [ncursesw >= 6.0], [libncurses-dev])
 # Its feature macros would apply to every source file, and _GNU_SOURCE covers them.
 NCURSES_CFLAGS=`echo " $NCURSES_CFLAGS" | sed 's/ -D[[^ ]]*//g'`

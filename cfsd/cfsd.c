@@ -359,6 +359,7 @@ static int start_files(struct cfsd *d)
 		.spool_dir = d->state_dir,
 		.state_dir = d->state_dir,
 		.disks = d->disks,
+		.tiers = d->tiers,
 		.port_offset = PORT_FILES,
 		.expire_ms = 30000,
 		.round_ms = 600000,

@@ -21,6 +21,7 @@ struct cfsd {
 	/* Set by the caller: */
 	const char *state_dir;
 	struct disks *disks; /* NULL: all replicas are in the state directory */
+	const struct tier_ops *tiers; /* NULL: no tier can be reached */
 	const char *socket_dir; /* for the Unix socket of this node's mounts; NULL: they use TCP */
 	const char *witness_dir; /* in memory, for cfsd/disk/witness.h; NULL: none */
 	struct node_identity id;

@@ -15,6 +15,7 @@
 #include "cluster/config/config_pair.h"
 #include "cluster/config/config_rebuild.h"
 #include "cluster/config/config_service.h"
+#include "cluster/config/config_tier.h"
 #include "common/by_id.h"
 #include "common/bytes.h"
 
@@ -58,11 +59,12 @@ struct config *config_copy(const struct config *c)
 	copy->claims = copy_list(c->claims, c->nr_claims * sizeof(*c->claims));
 	copy->pairs = copy_list(c->pairs, c->nr_pairs * sizeof(*c->pairs));
 	copy->former_keys = copy_list(c->former_keys, c->nr_former_keys * sizeof(*c->former_keys));
+	copy->tiers = copy_list(c->tiers, c->nr_tiers * sizeof(*c->tiers));
 	/* Both run, because both replace pointers into C. */
 	if ((config_services_copy(copy, c) | config_jobs_copy(copy, c)) < 0 || (c->nr_pairs && !copy->pairs) ||
 	    (c->nr_nodes && !copy->nodes) || (c->nr_fs && !copy->fs) || (c->nr_shared && !copy->shared) ||
 	    (c->nr_ranges && !copy->ranges) || (c->nr_claims && !copy->claims) ||
-	    (c->nr_former_keys && !copy->former_keys)) {
+	    (c->nr_former_keys && !copy->former_keys) || (c->nr_tiers && !copy->tiers)) {
 		config_unref(copy);
 		return NULL;
 	}
@@ -101,6 +103,7 @@ void config_unref(const struct config *c)
 	free(own->former_keys);
 	free(own->vips);
 	free(own->services);
+	free(own->tiers);
 	config_jobs_free(own);
 	free(own);
 }
@@ -415,6 +418,7 @@ static void put_optional_parts(struct wire_writer *w, const struct config *c)
 		{ config_had_pairs(c), config_pairs_put },
 		{ c->last_job_id != 0, config_jobs_put },
 		{ config_keys_are_used(c), config_keys_put },
+		{ c->last_tier_id != 0, config_tiers_put },
 	};
 	size_t nr = ARRAY_LEN(parts);
 
@@ -727,6 +731,7 @@ int config_decode(const void *buf, size_t len, const struct config **slot)
 	if (e == 0 && format >= CONFIG_ADDRESS_LEVEL)
 		e = config_addresses_get(&r, c) ?: config_services_get(&r, c) ?: config_balance_get(&r, c) ?: config_rebuild_get(&r, c) ?:
 		    config_pairs_get(&r, c) ?: config_jobs_get(&r, c) ?: config_keys_get(&r, c);
+	e = e ?: config_tiers_get(&r, c);
 	if (e < 0 || r.p != r.end)
 		return e < 0 ? e : -EBADMSG;
 	config_set(slot, c);

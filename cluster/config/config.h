@@ -184,6 +184,9 @@ struct config {
 	struct config_job *jobs; /* config_job.h; sorted by id */
 	size_t nr_jobs;
 	uint32_t last_job_id;
+	struct config_tier *tiers; /* config_tier.h; sorted by id */
+	size_t nr_tiers;
+	uint32_t last_tier_id;
 	/* config_keys.h */
 	uint8_t ca[32], ca_state;
 	uint32_t ca_serial; /* how often the CA was replaced */

@@ -7,6 +7,7 @@
 
 #include "cluster/config/config_apply.h"
 #include "cluster/config/junction.h"
+#include "cluster/config/config_tier.h"
 #include "common/array.h"
 #include "common/by_id.h"
 #include "wire/disks.h"
@@ -114,6 +115,7 @@ int apply_add_fs(struct config *c, const char *name, const char *parent, struct 
 	*fs = *new;
 	strcpy(fs->name, name);
 	strcpy(fs->parent, parent);
+	config_tier_inherit(c, fs);
 	return (int)fs->id;
 }
 

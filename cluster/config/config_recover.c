@@ -8,6 +8,7 @@
 #include "cluster/config/config_job.h"
 #include "cluster/config/config_keys.h"
 #include "cluster/config/config_pair.h"
+#include "cluster/config/config_tier.h"
 #include "common/cleanup.h"
 
 /* A server makes a filesystem only at this epoch. */
@@ -76,6 +77,7 @@ int config_recover(const struct config *old, uint32_t survivor, const uint32_t *
 	config_pairs_prune(c);
 	config_jobs_prune(c);
 	config_keys_prune(c);
+	config_tiers_recover(c);
 	/* The survivor may have missed that CA, or has to make its own. */
 	memset(c->ca, 0, sizeof(c->ca));
 	c->version += CONFIG_RECOVER_VERSIONS;

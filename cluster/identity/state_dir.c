@@ -221,7 +221,7 @@ static int store_config(const char *state_dir, const char *name, const struct co
 	size_t len;
 	int r = config_encode(c, &buf, &len);
 
-	return r < 0 ? r : file_replace(state_dir, name, buf, len, 0644);
+	return r < 0 ? r : file_replace(state_dir, name, buf, len, 0600);
 }
 
 static void prefer_learned(const char *state_dir, const struct config **slot)

@@ -296,6 +296,11 @@ static bool is_an_order(const struct wire_blob *b)
 	case CMD_range_remove:
 	case CMD_range_set:
 	case CMD_service_remove:
+	case CMD_tier_add:
+	case CMD_tier_empty:
+	case CMD_tier_remove:
+	case CMD_tier_set:
+	case CMD_fs_set_tier:
 	case CMD_token_revoke:
 		return b->len <= COMMAND_MAX;
 	case CMD_service_set:

@@ -28,7 +28,7 @@ BuildRequires:  pkgconfig(libquorum)
 BuildRequires:  pkgconfig(fuse3) pkgconfig(libibverbs) pkgconfig(jansson) pkgconfig(libprotobuf-c) pkgconfig(liburcu-bp)
 BuildRequires:  pkgconfig(libuv) pkgconfig(libzstd) pkgconfig(openssl) pkgconfig(raft) >= 0.22
 BuildRequires:  pkgconfig(libmicrohttpd) pkgconfig(libmnl) pkgconfig(libnftables)
-BuildRequires:  pkgconfig(expat) pkgconfig(libnl-genl-3.0) pkgconfig(ncursesw)
+BuildRequires:  pkgconfig(expat) pkgconfig(libcurl) pkgconfig(libnl-genl-3.0) pkgconfig(ncursesw)
 Requires:       fuse3 procps-ng util-linux
 Provides:       bundled(criu)
 

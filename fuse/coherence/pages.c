@@ -162,6 +162,11 @@ static void finish_or_wait(struct vnode *in, struct revoke *rv)
 
 	if (now >= rv->deadline_ms && rv->stores && append_goes_on(rv->t, in))
 		warn_of_haste(in, rv, "they may append between the parts of a write that has stalled");
+	/* The drop is stuck at a READ, which may wait long for an object. read(2) waits for the drop, but a mapping cannot. */
+	if (now >= rv->deadline_ms && !rv->dropped && in->nr_io && !is_late(in, rv)) {
+		in->nr_drops_owed = 2;
+		warn_of_haste(in, rv, "mappings here may show old contents until a slow read of the file has ended");
+	}
 	if (now >= rv->deadline_ms || (rv->dropped && !(rv->stores && append_goes_on(rv->t, in))))
 		finish(in, rv);
 	else

@@ -4,8 +4,10 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 #include <utlist.h>
 
 #include "fuse/kernel/caller.h"
@@ -175,6 +177,12 @@ static void proof_made(struct request *rq, int status)
 		request_call(rq, rq->op.type, rq->done);
 }
 
+/* The kernel never interrupts those, and allows only so many at a time. */
+static bool is_abandoned_readahead(const struct request *rq)
+{
+	return rq->fills && rq->size > (uint64_t)getpagesize() && request_thread(rq) && kill((pid_t)request_thread(rq), 0) < 0 && errno == ESRCH;
+}
+
 /* The server answers -EREMOTE when it has waited a while for an object. 0: it is to be asked again. */
 static int give_up_on_object(struct request *rq)
 {
@@ -182,7 +190,7 @@ static int give_up_on_object(struct request *rq)
 
 	if (!rq->remote_ms)
 		rq->remote_ms = now;
-	if (rq->op.core.given_up)
+	if (rq->op.core.given_up || is_abandoned_readahead(rq))
 		return -EINTR;
 	return !rq->freq || (soft_ms && now >= rq->remote_ms + soft_ms) ? -EIO : 0;
 }

@@ -9,6 +9,7 @@
 #include "cfsd/store/store_repair.h"
 #include "common/log.h"
 #include "fs/inode/inode.h"
+#include "fs/objects/map.h"
 
 enum { BATCH_BYTES = 1 << 20 };
 
@@ -65,12 +66,17 @@ struct replica {
 static void note_unfetched(void *ctx, struct inode *in, struct txn *txn)
 {
 	const struct replica *rp = ctx;
+	const struct fs_view view = meta_view(store_meta(rp->store));
+	uint64_t length = in->size;
 
 	if (in->stamp.epoch != STAMP_NONE)
 		return;
 	log_error("fs", "%s: inode %" PRIu64 " was being resynced, and may have old parts",
 		  rp->fs_name, in->ino);
-	lengths_replace(store_lengths(rp->store), in->ino, in->size, &txn->meta);
+	/* A file in objects may rightly have a short backing file. map_repair() finds its gaps. */
+	if (map_overlaps(&view, in->ino, 0, in->size))
+		length = 0;
+	lengths_replace(store_lengths(rp->store), in->ino, length, &txn->meta);
 }
 
 /* Until the last step the store counts as being copied, so a crash repeats all of them. */

@@ -7,6 +7,7 @@
 
 #include "cfsd/repair/census.h"
 #include "cfsd/repair/dispute.h"
+#include "cfsd/repair/map_refill.h"
 #include "cfsd/store/store_repair.h"
 #include "fs/ops/content.h"
 
@@ -340,7 +341,7 @@ int refill_from(struct meta *m, const struct refill_source *source)
 		rf.takes_lost_targets = !rf.nr_taken;
 	}
 	census_release(&rf.census);
-	return r;
+	return r < 0 ? r : map_refill_from(m, source);
 }
 
 int refill_is_needed(struct meta *m)
@@ -356,5 +357,5 @@ int refill_is_needed(struct meta *m)
 		r = census_find_inode(&c.view, n->ino, &in);
 		r = r > 0 ? census_lacks_any(&c, &in) : r ? r : n->nr_names != 0;
 	}
-	return r;
+	return r ?: map_refill_is_needed(&c.view);
 }

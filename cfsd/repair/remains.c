@@ -12,6 +12,7 @@
 #include "common/log.h"
 #include "common/nsec.h"
 #include "fs/kv/store_keys.h"
+#include "fs/objects/map.h"
 #include "fs/ops/content.h"
 
 #define LOST_AND_FOUND "lost+found"
@@ -164,7 +165,8 @@ static int check_backing_file(struct remains *rm, const struct inode *in)
 	int r = 0;
 
 	if (S_ISREG(in->mode) && in->layout != INODE_INLINE &&
-	    in->blocks > (in->layout == INODE_HEAD))
+	    in->blocks > (in->layout == INODE_HEAD) &&
+	    !map_overlaps(&rm->census.view, in->ino, 0, in->size))
 		r = data_length(store_data(rm->store), in->ino, &length);
 	if (r < 0 || length)
 		return r;

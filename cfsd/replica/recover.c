@@ -16,6 +16,7 @@
 #include "cfsd/store/copy_state.h"
 #include "cfsd/store/damage.h"
 #include "cfsd/repair/interrupted.h"
+#include "cfsd/repair/map_repair.h"
 #include "cfsd/repair/remains.h"
 #include "cfsd/store/store_repair.h"
 #include "cfsd/volume/data_loss.h"
@@ -30,13 +31,16 @@ struct recovery {
 	uint64_t epoch;
 	bool is_repaired, is_copied;
 	unsigned loss_causes;
+	bool spreads;
 };
 
 /* After the other replicas have given what they have. 1: synced changes may be missing. */
-static int finish_repair(struct store *s, const char *fs_name)
+static int finish_repair(struct store *s, const struct recovery *rec)
 {
-	int r = remains_make_usable(s, fs_name);
+	int r = map_repair(s, rec->v->name, rec->spreads);
 
+	if (!r)
+		r = remains_make_usable(s, rec->v->name);
 	if (!r)
 		r = store_repair_keys(store_meta(s));
 	if (!r)
@@ -49,11 +53,13 @@ static int finish_repair(struct store *s, const char *fs_name)
 static int run(struct store *s, void *ctx)
 {
 	const struct recovery *rec = ctx;
-	int is_mixed = rec->is_repaired ? finish_repair(s, rec->v->name) : 0;
+	int is_mixed = rec->is_repaired ? finish_repair(s, rec) : 0;
 	int r = is_mixed < 0 ? is_mixed : damage_begin_doubt(store_damage(s), store_meta(s), is_mixed || rec->is_copied);
 
-	if (!r)
-		r = data_loss_store(s, rec->loss_causes | (is_mixed ? LOSS_METADATA : 0));
+	if (!r && rec->is_copied)
+		r = map_repair_copied(s, rec->v->name, rec->spreads);
+	if (r >= 0)
+		r = data_loss_store(s, rec->loss_causes | (is_mixed ? LOSS_METADATA : 0) | (r ? LOSS_RESTORED : 0));
 	if (!r)
 		r = store_recover(s, rec->epoch);
 	/* The last step: until then another start does all of it again. */
@@ -129,6 +135,7 @@ static int make_readable(struct volume *v)
 
 void recover_start(struct volume *v, uint64_t epoch)
 {
+	const struct config_fs *fs = config_fs_by_id(v->svc->config, v->fs);
 	struct recovery *rec = malloc(sizeof(*rec));
 	int r = rec ? make_readable(v) : -ENOMEM;
 
@@ -137,7 +144,8 @@ void recover_start(struct volume *v, uint64_t epoch)
 		done(v, epoch, r);
 		return;
 	}
-	*rec = (struct recovery){ v, epoch, copy_state_is_repaired(v->store), v->rollback.is_copied, loss_causes(v) };
+	*rec = (struct recovery){ v, epoch, copy_state_is_repaired(v->store), v->rollback.is_copied, loss_causes(v),
+				  fs && fs->spread == SPREAD_ON };
 	v->recovering = true;
 	if (rec->is_repaired)
 		donors_ask(v, begin, rec);

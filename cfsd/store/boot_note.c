@@ -61,10 +61,12 @@ int boot_note_lost(struct meta *m)
 
 int boot_note_repaired(struct meta *m)
 {
+	const struct fs_view view = meta_view(m);
 	BATCH_SCOPE(b);
-	int r;
+	int r = store_repair_doubt_maps(&view, &b);
 
 	store_repair_put_exact(&b, false);
-	r = meta_commit(m, &b, false);
+	if (!r)
+		r = meta_commit(m, &b, false);
 	return r < 0 ? r : save(m, repaired);
 }

@@ -31,6 +31,14 @@ bool store_repair_is_exact(const struct fs_view *view)
 	return view_get(view, KEY_REPAIR_IS_EXACT, &val) == 0;
 }
 
+bool store_repair_has_whole_map(const struct fs_view *view, uint64_t ino)
+{
+	VIEW_VALUE(val);
+
+	return !view_get(view, KEY_REPAIR_WHOLE_MAP(0), &val) ||
+	       !view_get(view, KEY_REPAIR_WHOLE_MAP(ino), &val);
+}
+
 /* ---- keys that depend on others ---- */
 
 /* Of sessions, their replies, locks and promises: what they begin with when a server takes them up
@@ -192,6 +200,26 @@ static bool matches_head_sum(const struct fs_view *view, uint64_t ino, const str
 	       in.head_sum.value == inode_part_hash("", 0, k->val, k->vlen);
 }
 
+/* Old garbage may be in use again, and old inline bytes must not pass for those of a later row. */
+static bool is_harmful_if_old(const struct fs_view *view, const struct batch_item *k)
+{
+	struct meta_key row = { .len = MIN(k->klen, META_KEY_MAX) };
+	const char kind = *(const char *)k->key;
+
+	memcpy(row.b, k->key, row.len);
+	row.b[0] = META_MAP_ROW;
+	return kind == META_GARBAGE || (kind == META_MAP_BYTES && can_read(view, &row));
+}
+
+static bool can_read_all(const struct fs_view *view, uint8_t kind)
+{
+	VIEW_SCAN(s, view, KEY_KIND(kind), VIEW_SAME_KIND);
+
+	while (view_next(&s))
+		;
+	return !s.err;
+}
+
 /* The key's latest value may be in a damaged block, and the repair would leave an older one. */
 static void plan_for_key(void *ctx, const struct batch_item *old)
 {
@@ -207,17 +235,29 @@ static void plan_for_key(void *ctx, const struct batch_item *old)
 		return;
 	/* Under a readable inode, no contents are better than old ones. */
 	if (copy_state_is_key(key, klen) || names_removed_inode(&p->view, old) ||
+	    is_harmful_if_old(&p->view, old) ||
 	    (meta_key_number(key, klen, META_CONTENT, &ino) &&
 	     can_read(&p->view, KEY_INODE(ino)))) {
 		batch_del(&p->txn.meta, key, klen);
 		return;
 	}
-	if (meta_key_inode(key, klen) || kind == META_QUOTA || kind == META_POOL)
+	if (meta_key_inode(key, klen) || kind == META_QUOTA || kind == META_POOL ||
+	    kind == META_MAP || kind == META_MAP_ROW || kind == META_MAP_BYTES ||
+	    kind == META_OBJECT)
 		p->is_exact = false;
 	if (!meta_key_number(key, klen, META_DENTRY, &ino) || !ino)
 		return;
 	batch_put_key(&p->txn.meta, KEY_REPAIR_OLD_ENTRIES(ino), "", 0);
 	batch_put_key(&p->txn.meta, KEY_REPAIR_OLD_NAME(p->nr_old_names++), key, klen);
+}
+
+static bool has_whole_maps(struct meta *m)
+{
+	const struct fs_view view = meta_view(m);
+
+	if (boot_note_load(m) == BOOT_NOTE_REPAIRED && !store_repair_has_whole_map(&view, 0))
+		return false;
+	return can_read_all(&view, META_MAP_ROW) && can_read_all(&view, META_MAP);
 }
 
 /* 1: LevelDB must repair the database. */
@@ -241,6 +281,8 @@ static int plan_for_tables(struct meta *m, bool is_ordered, struct plan *p)
 		p->is_exact = false;
 		intent_file_end_entries(&p->view, &p->txn);
 	}
+	if ((r || !is_ordered) && can_read(&p->view, INTENT_KEY_GENERATION) && has_whole_maps(m))
+		batch_put_key(&p->txn.meta, KEY_REPAIR_WHOLE_MAP(0), "", 0);
 	/* A small database may have nothing else left, and must not pass for a new one. */
 	if (!can_read(&p->view, KEY_SYSTEM(STORE_KEY_FORMAT)))
 		store_keys_put_format(&p->txn.meta);

@@ -23,6 +23,20 @@
 /* Exists for the same time. The value is the key of an entry that may have been removed. */
 #define KEY_REPAIR_OLD_NAME(number) KEY_LOCAL('N', number)
 
+/* After a repair: no row or head of this file is missing or outdated. Inode 0 stands for all. */
+#define KEY_REPAIR_WHOLE_MAP(ino) KEY_LOCAL('O', ino)
+
+/* Adds to B the removal of all those keys. */
+static inline int store_repair_doubt_maps(const struct fs_view *view, struct batch *b)
+{
+	const struct meta_key last = *KEY_REPAIR_WHOLE_MAP(UINT64_MAX);
+	VIEW_SCAN(s, view, KEY_REPAIR_WHOLE_MAP(0), VIEW_SAME_NUMBER);
+
+	while (view_next(&s) && meta_key_compare(s.at.key, s.at.klen, last.b, last.len) < 0)
+		batch_del(b, s.at.key, s.at.klen);
+	return s.err;
+}
+
 static inline int store_repair_put_exact(struct batch *b, bool is_exact)
 {
 	return is_exact ? batch_put_key(b, KEY_REPAIR_IS_EXACT, "", 0) :
@@ -30,6 +44,7 @@ static inline int store_repair_put_exact(struct batch *b, bool is_exact)
 }
 
 bool store_repair_is_exact(const struct fs_view *view);
+bool store_repair_has_whole_map(const struct fs_view *view, uint64_t ino);
 /* Makes the keys that depend on others fit those again, durably. */
 int store_repair_keys(struct meta *m);
 

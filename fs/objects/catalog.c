@@ -63,7 +63,7 @@ int catalog_usage_decode(const struct view_scan *s, struct wire_place_usage *ret
 	return 0;
 }
 
-static int count(struct key_overlay *keys, uint32_t place, int64_t bytes, int64_t garbage)
+int catalog_count(struct key_overlay *keys, uint32_t place, int64_t bytes, int64_t garbage)
 {
 	const struct meta_key *key = KEY_OF(META_PLACE, place);
 	uint8_t val[USAGE_LEN];
@@ -85,7 +85,7 @@ int catalog_add(struct key_overlay *keys, const struct catalog_entry *entry)
 {
 	int r = catalog_save(keys, entry);
 
-	return r < 0 ? r : count(keys, entry->object.place, entry->object.size, 0);
+	return r < 0 ? r : catalog_count(keys, entry->object.place, entry->object.size, 0);
 }
 
 int catalog_remove(struct key_overlay *keys, const struct wire_object *o)
@@ -93,7 +93,7 @@ int catalog_remove(struct key_overlay *keys, const struct wire_object *o)
 	int r = key_overlay_set(keys, KEY_OBJECT(o), NULL, 0);
 
 	if (!r)
-		r = count(keys, o->place, -(int64_t)o->size, 0);
+		r = catalog_count(keys, o->place, -(int64_t)o->size, 0);
 	return r < 0 ? r : catalog_add_garbage(keys, o);
 }
 
@@ -105,12 +105,12 @@ int catalog_add_garbage(struct key_overlay *keys, const struct wire_object *o)
 	if (r != -ENOENT)
 		return r;
 	r = save_as(keys, KEY_GARBAGE(o), &(struct catalog_entry){ .object = *o });
-	return r < 0 ? r : count(keys, o->place, 0, o->size);
+	return r < 0 ? r : catalog_count(keys, o->place, 0, o->size);
 }
 
 int catalog_forget_garbage(struct key_overlay *keys, const struct wire_object *o)
 {
 	int r = key_overlay_set(keys, KEY_GARBAGE(o), NULL, 0);
 
-	return r < 0 ? r : count(keys, o->place, 0, -(int64_t)o->size);
+	return r < 0 ? r : catalog_count(keys, o->place, 0, -(int64_t)o->size);
 }

@@ -30,6 +30,8 @@ int catalog_remove(struct key_overlay *keys, const struct wire_object *o);
 int catalog_add_garbage(struct key_overlay *keys, const struct wire_object *o);
 /* O has been deleted at its place. */
 int catalog_forget_garbage(struct key_overlay *keys, const struct wire_object *o);
+/* Adds to the usage of PLACE. The functions above do that themselves. */
+int catalog_count(struct key_overlay *keys, uint32_t place, int64_t bytes, int64_t garbage);
 /* Of the key `u` at which S stands. 0 or -EBADMSG. */
 int catalog_usage_decode(const struct view_scan *s, struct wire_place_usage *ret_usage);
 

@@ -62,7 +62,7 @@ struct map_row map_row_clip(struct map_row row, uint64_t off, uint64_t end)
 }
 
 /* No older row crosses an end of a cut. */
-static bool is_cut(const struct map_head *head, const struct map_row *row)
+bool map_row_is_cut(const struct map_head *head, const struct map_row *row)
 {
 	for (size_t i = 0; i < head->nr_cuts; i++)
 		if (row->serial < head->cuts[i].serial && row->off >= head->cuts[i].off &&
@@ -93,7 +93,7 @@ int map_list_all(const struct fs_view *view, uint64_t ino, uint64_t off, uint64_
 			rows->until = row.off;
 			break;
 		}
-		row.is_cut = is_cut(&head, &row);
+		row.is_cut = map_row_is_cut(&head, &row);
 		s.err = ARRAY_ADD(rows->v, rows->nr, row);
 	}
 	return s.err;

@@ -57,6 +57,7 @@ struct map_rows {
 
 int map_head_load(const struct fs_view *view, uint64_t ino, struct map_head *ret_head);
 int map_row_decode(const struct batch_item *it, struct map_row *ret_row);
+bool map_row_is_cut(const struct map_head *head, const struct map_row *row);
 /* The part of ROW that lies in OFF..END, which it overlaps. */
 struct map_row map_row_clip(struct map_row row, uint64_t off, uint64_t end);
 /* Looks at no more than MAX rows. map_list() leaves out those that are cut. */

@@ -59,13 +59,8 @@ static int next_serial(struct map_edit *e, uint64_t *ret_serial)
 	return key_overlay_set(&e->keys, KEY_MAP_SERIAL, val, sizeof(val));
 }
 
-static int save_head(struct map_edit *e, uint64_t ino, const struct map_head *head)
+void map_head_encode(const struct map_head *head, uint8_t *val)
 {
-	const size_t len = MAP_HEAD_LEN + head->nr_cuts * MAP_CUT_LEN;
-	_cleanup_free_ uint8_t *val = malloc(len);
-
-	if (!val)
-		return -ENOMEM;
 	put_le64(val, head->bytes);
 	put_le64(val + 8, head->end);
 	for (size_t i = 0; i < head->nr_cuts; i++) {
@@ -75,6 +70,16 @@ static int save_head(struct map_edit *e, uint64_t ino, const struct map_head *he
 		put_le64(p + 8, head->cuts[i].end);
 		put_le64(p + 16, head->cuts[i].serial);
 	}
+}
+
+static int save_head(struct map_edit *e, uint64_t ino, const struct map_head *head)
+{
+	const size_t len = MAP_HEAD_LEN + head->nr_cuts * MAP_CUT_LEN;
+	_cleanup_free_ uint8_t *val = malloc(len);
+
+	if (!val)
+		return -ENOMEM;
+	map_head_encode(head, val);
 	return key_overlay_set(&e->keys, KEY_MAP(ino), head->bytes || head->nr_cuts ? val : NULL,
 			       len);
 }
@@ -106,16 +111,22 @@ static int count_row(struct map_edit *e, uint64_t ino, const struct map_row *row
 	return catalog_save(&e->keys, &entry);
 }
 
-static int add_row(struct map_edit *e, uint64_t ino, const struct map_row *row, const void *bytes)
+void map_row_encode(const struct map_row *row, uint8_t val[MAP_ROW_LEN])
 {
-	uint8_t val[MAP_ROW_LEN] = { (uint8_t)row->kind };
-	int r;
-
+	val[0] = (uint8_t)row->kind;
 	put_le64(val + 1, row->off);
 	put_le64(val + 9, row->serial);
 	put_le64(val + 17, row->id.writer);
 	put_le64(val + 25, row->id.number);
 	put_le32(val + 33, row->object_off);
+}
+
+static int add_row(struct map_edit *e, uint64_t ino, const struct map_row *row, const void *bytes)
+{
+	uint8_t val[MAP_ROW_LEN];
+	int r;
+
+	map_row_encode(row, val);
 	r = key_overlay_set(&e->keys, KEY_MAP_ROW(ino, row->end), val, sizeof(val));
 	if (!r && row->kind == MAP_INLINE)
 		r = key_overlay_set(&e->keys, KEY_MAP_BYTES(ino, row->end), bytes,

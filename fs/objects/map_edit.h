@@ -6,6 +6,10 @@
 #include "fs/kv/overlay.h"
 #include "fs/objects/map.h"
 
+/* The values of the keys `n` and `m`. */
+void map_head_encode(const struct map_head *head, uint8_t *val);
+void map_row_encode(const struct map_row *row, uint8_t val[MAP_ROW_LEN]);
+
 /* One record's changes. `keys.view` shows them. */
 struct map_edit {
 	struct key_overlay keys;

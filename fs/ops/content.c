@@ -308,10 +308,18 @@ int content_measure(const struct fs_view *view, struct inode *in, struct txn *tx
 	int r = blocks_forget_holes(view, in, txn);
 
 	while (!r && view->disk && at < all) {
+		MAP_ROWS(rows);
+
 		r = next_blocks(view, in, at, &first, &end);
 		if (r == -ENXIO || (!r && first > all)) {
 			first = end = all;
 			r = 0;
+		}
+		if (!r)
+			r = map_list_all(view, in->ino, at * BLOCK_SIZE, first * BLOCK_SIZE, 1, &rows);
+		if (rows.nr) {
+			first = rows.v->off / BLOCK_SIZE;
+			end = blocks_of(rows.v->end);
 		}
 		if (!r && first > at)
 			blocks_note_hole(in, at, first, txn);

@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "cfsd/repair/map_gaps.h"
+
+#include <errno.h>
+#include <sys/param.h>
+
+#include "cfsd/store/checksum.h"
+#include "common/array.h"
+#include "fs/ops/content.h"
+
+struct search {
+	struct store *store;
+	const struct checksums *checksums;
+	uint64_t ino, sum_of_zeros;
+	bool needs_sums; /* bytes without a checksum may be old ones that a row hid */
+	bool has_damage;
+	struct map_ranges *lost;
+};
+
+static int add_range(struct map_ranges *all, uint64_t off, uint64_t end)
+{
+	struct map_range *last = all->nr ? &all->v[all->nr - 1] : NULL;
+
+	if (last)
+		off = MAX(off, last->end);
+	if (off >= end)
+		return 0;
+	all->bytes += end - off;
+	if (!last || last->end < off)
+		return ARRAY_ADD(all->v, all->nr, ((struct map_range){ off, end }));
+	last->end = end;
+	return 0;
+}
+
+static int add_without_holes(const struct fs_view *view, const struct inode *in, uint64_t off,
+			     uint64_t end, struct map_ranges *gaps)
+{
+	int r = 0;
+
+	for (uint64_t hole = end; !r && off < MIN(end, in->size); off = hole) {
+		r = blocks_seek(view, in, off, false, &off);
+		if (!r)
+			r = blocks_seek(view, in, off, true, &hole);
+		if (!r)
+			r = add_range(gaps, off, MIN(hole, end));
+	}
+	return r == -ENXIO ? 0 : r;
+}
+
+static int list_gaps(const struct fs_view *view, const struct inode *in,
+		     const struct map_survey *sv, struct map_ranges *gaps)
+{
+	uint64_t at = in->layout == INODE_HEAD ? CONTENT_HEAD : 0;
+	int r = 0;
+
+	for (size_t i = 0; !r && i < sv->nr_rows; i++) {
+		r = add_without_holes(view, in, at, sv->rows[i].off, gaps);
+		at = MAX(at, sv->rows[i].end);
+	}
+	return r < 0 ? r : add_without_holes(view, in, at, in->size, gaps);
+}
+
+/* ---- what the backing file lacks ---- */
+
+/* OFF..END lies in one chunk, and the disk has all of it or, with IS_ABSENT, none. */
+static int search_chunk(struct search *s, uint64_t off, uint64_t end, bool is_absent)
+{
+	const struct lengths *lengths = store_lengths(s->store);
+	struct checksum_row row;
+	uint64_t damaged = 0;
+	int r = checksum_row_load(s->checksums, s->ino, off / CHUNK_SIZE, &row);
+
+	for (uint64_t next; !r && off < end; off = next) {
+		const size_t index = off / BLOCK_SIZE % CHUNK_BLOCKS;
+		const uint64_t sum = row.sums[index];
+
+		next = MIN(blocks_of(off + 1) * BLOCK_SIZE, end);
+		if (sum == CHECKSUM_NONE)
+			r = add_range(s->lost, off, next);
+		else if (is_absent && !(off % BLOCK_SIZE) && checksum_is_real(sum) &&
+			 sum != s->sum_of_zeros && !lengths_lacks(lengths, s->ino, off, next))
+			damaged |= UINT64_C(1) << index;
+	}
+	if (!r && damaged)
+		r = checksums_mark_damaged(s->checksums, s->ino, row.chunk, damaged);
+	s->has_damage |= damaged != 0;
+	return MIN(r, 0);
+}
+
+static int search_disk(struct search *s, uint64_t off, uint64_t end)
+{
+	struct data *d = store_data(s->store);
+	int r = 0;
+
+	for (bool is_absent = true; !r && off < end; is_absent = !is_absent) {
+		uint64_t until = is_absent ? end : off;
+
+		r = d->ops->seek(d, s->ino, off, !is_absent, &until);
+		r = r == -ENXIO ? 0 : r;
+		until = MIN(until, end);
+		for (uint64_t next; !r && off < until && (is_absent || s->needs_sums); off = next) {
+			next = MIN((off / CHUNK_SIZE + 1) * CHUNK_SIZE, until);
+			r = search_chunk(s, off, next, is_absent);
+		}
+		off = until;
+	}
+	return r;
+}
+
+static int search_gap(struct search *s, struct map_range gap)
+{
+	struct map_range cut;
+	int r = 0;
+
+	while (!r && gap.off < gap.end &&
+	       trims_find(s->checksums->trims, s->ino, gap.off, &cut.off, &cut.end) &&
+	       cut.off < gap.end) {
+		r = search_disk(s, gap.off, cut.off);
+		if (!r)
+			r = add_range(s->lost, MAX(cut.off, gap.off), MIN(cut.end, gap.end));
+		gap.off = cut.end;
+	}
+	return r < 0 ? r : search_disk(s, gap.off, gap.end);
+}
+
+/* ---- what it has, and may not count ---- */
+
+/* A row that began or ended inside a block has left zeros in it. */
+static struct map_range add_zeros_around(const struct search *s, struct map_range range,
+					 struct map_range gap)
+{
+	uint8_t before[BLOCK_SIZE] = { 0 }, behind[BLOCK_SIZE] = { 0 };
+	size_t len = (size_t)MIN(range.off - gap.off, BLOCK_SIZE);
+
+	/* What cannot be read counts as zeros. */
+	store_read(s->store, s->ino, before, len, range.off - len);
+	store_read(s->store, s->ino, behind, BLOCK_SIZE, range.end);
+	while (len && !before[--len])
+		range.off--;
+	for (size_t i = 0; i < BLOCK_SIZE && range.end < gap.end && !behind[i]; i++)
+		range.end++;
+	return range;
+}
+
+/* Makes s->lost the ABSENT ranges with their edges, and all gaps within DOUBTED. */
+static int widen(struct search *s, const struct map_ranges *gaps, const struct map_ranges *absent,
+		 struct map_range doubted)
+{
+	int r = 0;
+
+	s->lost->nr = s->lost->bytes = 0;
+	for (size_t i = 0, at = 0; !r && i < gaps->nr; i++) {
+		const struct map_range gap = gaps->v[i];
+		const struct map_range part = { MAX(gap.off, doubted.off),
+						MIN(gap.end, doubted.end) };
+
+		for (; !r && at < absent->nr && absent->v[at].off < gap.end; at++) {
+			const struct map_range range = add_zeros_around(s, absent->v[at], gap);
+
+			if (part.off < range.off)
+				r = add_range(s->lost, part.off, part.end);
+			if (!r)
+				r = add_range(s->lost, range.off, range.end);
+		}
+		if (!r)
+			r = add_range(s->lost, part.off, part.end);
+	}
+	return r;
+}
+
+/* The head tells how many bytes the lost rows had. The doubt grows until it explains them. */
+int map_gaps_find_lost(struct store *store, const struct inode *in, const struct map_survey *sv,
+		       struct map_ranges *lost)
+{
+	static const uint8_t zeros[BLOCK_SIZE];
+	const struct map_range doubts[] = { { 0, 0 },
+					    { object_sizes()->kept, sv->head.end },
+					    { 0, sv->head.end } };
+	const uint64_t missed = sv->head.bytes - MIN(sv->bytes, sv->head.bytes);
+	MAP_RANGES(absent);
+	MAP_RANGES(gaps);
+	struct search s = { .store = store,
+			    .checksums = store_checksums(store),
+			    .ino = in->ino,
+			    .sum_of_zeros = checksum_of(zeros),
+			    .needs_sums = !sv->fits_head,
+			    .lost = &absent };
+	int r = list_gaps(store_view(store), in, sv, &gaps);
+
+	for (size_t i = 0; !r && i < gaps.nr; i++)
+		r = search_gap(&s, gaps.v[i]);
+	s.lost = lost;
+	if (absent.bytes == missed) {
+		*lost = absent;
+		absent.v = NULL;
+		return r < 0 ? r : s.has_damage;
+	}
+	for (size_t i = 0;
+	     !r && i < sizeof(doubts) / sizeof(doubts[0]) && (!i || lost->bytes < missed); i++)
+		r = widen(&s, &gaps, &absent, doubts[i]);
+	return r < 0 ? r : s.has_damage;
+}

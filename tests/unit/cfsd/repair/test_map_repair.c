@@ -1,0 +1,330 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Whatever keys of a map are lost, a file gives its own bytes or EIO, and no object is deleted. */
+#include <criterion/criterion.h>
+#include <errno.h>
+
+#include "cfsd/repair/census.h"
+#include "cfsd/repair/interrupted.h"
+#include "cfsd/repair/map_repair.h"
+#include "cfsd/repair/refill.h"
+#include "cfsd/repair/remains.h"
+#include "cfsd/repair/salvage.h"
+#include "cfsd/store/copy_state.h"
+#include "cfsd/store/damage.h"
+#include "cfsd/store/store_repair.h"
+#include "fs/objects/catalog.h"
+#include "fs/objects/map.h"
+#include "fs/objects/translate.h"
+#include "fs/ops/content.h"
+#include "tests/lib/fs_fixture.h"
+
+/* The file has a piece in its backing file, two in objects, and another in its backing file. */
+enum { PIECE = 4 * BLOCK_SIZE, SIZE = 4 * PIECE, WRITER = 7, INO = 2 };
+
+static struct fs_fixture f;
+static struct fs_view keys;
+static uint8_t expected[SIZE];
+static bool is_donor_current;
+
+/* Each byte of an object is its number. */
+static int fetch(void *ctx, const struct wire_object_part *part, void *buf)
+{
+	(void)ctx;
+	memset(buf, (int)part->object.number, part->len);
+	return 0;
+}
+
+static struct inode the_file(void)
+{
+	struct inode in;
+
+	cr_assert_eq(inode_load(&keys, INO, &in), 0);
+	return in;
+}
+
+static void commit(void)
+{
+	struct inode in = the_file();
+
+	in.stamp.lsn = store_position(f.store).lsn + 1;
+	inode_save(&f.txn, &in);
+	cr_assert_eq(map_translate(&keys, 1, &f.txn), 0);
+	fs_fixture_apply(&f);
+	txn_clear(&f.txn);
+	cr_assert_eq(store_settle(f.store), 0);
+}
+
+static void put_object(uint64_t number, uint32_t off, uint32_t len)
+{
+	const struct wire_object_part part = { INO, off, len, 0, { WRITER, number, 0, 9, len, 0 } };
+
+	memset(expected + off, (int)number, len);
+	txn_punch(&f.txn, INO, off, len);
+	wire_put_object_part(&f.txn.parts, &part);
+	commit();
+}
+
+static void overwrite(uint32_t off, uint32_t len)
+{
+	memset(expected + off, 'w', len);
+	txn_write(&f.txn, INO, off, expected + off, len);
+	commit();
+}
+
+static void set_up(void)
+{
+	struct msg_create_rep made;
+	struct msg_write_rep written;
+
+	fs_fixture_init(&f, 1 << 30);
+	fs_fixture_store_only(&f);
+	keys = meta_view(store_meta(f.store));
+	memset(expected, 'b', SIZE);
+	cr_assert_eq(FS_RUN(&f, create, &made, .parent = INODE_ROOT, .entry = "f", .mode = S_IFREG),
+		     0);
+	cr_assert_eq(FS_RUN(&f, write, &written, .ino = INO, .data = { expected, SIZE }), 0);
+	txn_clear(&f.txn);
+	put_object(1, PIECE, PIECE);
+	put_object(2, 2 * PIECE, PIECE);
+}
+
+static void tear_down(void)
+{
+	fs_fixture_release(&f);
+}
+
+TestSuite(map_repair, .init = set_up, .fini = tear_down);
+
+/* As an exact repair leaves it. */
+static void lose(const struct meta_key *key)
+{
+	BATCH_SCOPE(b);
+
+	batch_del_key(&b, key);
+	store_repair_put_exact(&b, true);
+	cr_assert_eq(meta_commit(store_meta(f.store), &b, false), 0);
+}
+
+static void lose_all(const char *kinds)
+{
+	for (; *kinds; kinds++) {
+		VIEW_SCAN(s, &keys, KEY_KIND((uint8_t)*kinds), VIEW_SAME_KIND);
+
+		while (view_next(&s)) {
+			struct meta_key key = { .len = s.at.klen };
+
+			memcpy(key.b, s.at.key, key.len);
+			lose(&key);
+		}
+	}
+}
+
+static bool is_current(void *ctx, const struct meta_key *k)
+{
+	(void)ctx, (void)k;
+	return is_donor_current;
+}
+
+static void refill(void)
+{
+	const struct refill_source source = { .view = meta_view(store_meta(f.standby)),
+					      .is_current = is_current };
+
+	cr_assert_eq(refill_from(store_meta(f.store), &source), 0);
+}
+
+static int check(void)
+{
+	const char *problem;
+	uint64_t ino;
+
+	return map_repair_check(&keys, &problem, &ino);
+}
+
+static void repair(void)
+{
+	cr_assert_eq(map_repair(f.store, "test", true), 0);
+	cr_assert_eq(remains_make_usable(f.store, "test"), 0);
+	cr_assert_eq(store_recover(f.store, 2), 0);
+	cr_assert_eq(check(), 0);
+	cr_assert_eq(census_count_keys(&keys, META_GARBAGE, WRITER), 0);
+}
+
+/* The bytes of the blocks that give EIO. All others must be right. */
+static size_t count_unreadable(void)
+{
+	struct fs_view view = *store_view(f.store);
+	const struct inode in = the_file();
+	uint8_t block[BLOCK_SIZE];
+	size_t bytes = 0;
+
+	view.has_maps = true;
+	view.fetch = fetch;
+	for (size_t off = 0; off < SIZE; off += BLOCK_SIZE) {
+		int r = content_read(&(struct op_env){ .view = &view }, &in, block, BLOCK_SIZE,
+				     off);
+
+		cr_assert(r == -EIO || (!r && !memcmp(block, expected + off, BLOCK_SIZE)), "at %zu",
+			  off);
+		bytes += r ? BLOCK_SIZE : 0;
+	}
+	return bytes;
+}
+
+static void lose_subset(unsigned subset, bool has_donor)
+{
+	tear_down();
+	set_up();
+	put_object(3, PIECE - 100, 200);
+	overwrite(PIECE + 5000, 10);
+	cr_assert_eq(check(), 0);
+	for (size_t i = 0; i < 5; i++)
+		if (subset >> i & 1)
+			lose_all((char[]){ "nmiou"[i], 0 });
+	if (subset >> 5)
+		lose(KEY_MAP_SERIAL);
+	if (has_donor)
+		refill();
+	repair();
+}
+
+Test(map_repair, no_loss_of_keys_gives_wrong_bytes_or_goes_unreported)
+{
+	for (unsigned subset = 1; subset < 64; subset++) {
+		lose_subset(subset, false);
+		cr_assert(!count_unreadable() || !store_repair_is_exact(&keys), "%u", subset);
+	}
+}
+
+Test(map_repair, a_current_replica_makes_up_for_any_loss)
+{
+	is_donor_current = true;
+	for (unsigned subset = 1; subset < 64; subset++) {
+		lose_subset(subset, true);
+		cr_assert(!count_unreadable() && store_repair_is_exact(&keys), "%u", subset);
+	}
+}
+
+Test(map_repair, a_lost_row_costs_only_its_own_range)
+{
+	lose(KEY_MAP_ROW(INO, SIZE / 2));
+	cr_assert_eq(check(), -EBADMSG);
+	cr_assert_eq(refill_is_needed(store_meta(f.store)), 1);
+	repair();
+	cr_assert_eq(count_unreadable(), PIECE);
+}
+
+Test(map_repair, the_bytes_that_a_lost_row_hid_stay_hidden)
+{
+	struct data *d = store_data(f.store);
+
+	cr_assert_eq(d->ops->write(d, INO, expected, PIECE, PIECE), 0);
+	lose(KEY_MAP_ROW(INO, SIZE / 2));
+	repair();
+	cr_assert_eq(count_unreadable(), PIECE);
+}
+
+Test(map_repair, an_equal_stamp_proves_a_map)
+{
+	lose_all("nm");
+	refill();
+	cr_assert_eq(refill_is_needed(store_meta(f.store)), 0);
+	repair();
+	cr_assert(!count_unreadable() && store_repair_is_exact(&keys));
+}
+
+Test(map_repair, a_stale_replica_gives_only_the_rows_that_were_not_replaced)
+{
+	struct store *stale = TAKE_PTR(f.standby);
+
+	put_object(3, PIECE, PIECE);
+	f.standby = stale;
+	lose_all("m");
+	refill();
+	repair();
+	cr_assert_eq(count_unreadable(), PIECE);
+}
+
+Test(map_repair, rows_that_were_cut_do_not_come_back_without_the_head)
+{
+	for (uint32_t i = 0; i < 300; i++)
+		put_object(3 + i, PIECE + 16 * i, 16);
+	txn_punch(&f.txn, INO, PIECE, SIZE / 2);
+	commit();
+	overwrite(PIECE, SIZE / 2);
+	cr_assert_eq(census_count_keys(&keys, META_MAP_CUT, INO), 1);
+	cr_assert_eq(check(), 0);
+	lose_all("n");
+	repair();
+	cr_assert_leq(count_unreadable(), SIZE / 2);
+}
+
+Test(map_repair, the_rows_of_a_lost_inode_go_without_making_garbage)
+{
+	lose(KEY_INODE(INO));
+	repair();
+	cr_assert_eq(census_count_keys(&keys, META_MAP_ROW, INO), 0);
+}
+
+Test(map_repair, garbage_that_is_in_use_is_not_deleted)
+{
+	const struct wire_object id = { .writer = WRITER, .number = 1 };
+	BATCH_SCOPE(b);
+	VIEW_VALUE(val);
+
+	cr_assert_eq(view_get(&keys, KEY_OBJECT(&id), &val), 0);
+	batch_put_key(&b, KEY_GARBAGE(&id), val.p, val.len);
+	store_repair_put_exact(&b, true);
+	cr_assert_eq(meta_commit(store_meta(f.store), &b, false), 0);
+	cr_assert_eq(check(), -EBADMSG);
+	repair();
+}
+
+Test(map_repair, a_backup_that_missed_a_move_gives_no_zeros)
+{
+	struct data *d = store_data(f.store);
+
+	cr_assert_eq(map_repair_copied(f.store, "test", false), 0);
+	cr_assert_eq(d->ops->punch(d, INO, SIZE - PIECE, PIECE), 0);
+	cr_assert_eq(damage_begin_doubt(store_damage(f.store), store_meta(f.store), true), 0);
+	cr_assert_eq(map_repair_copied(f.store, "test", false), 1);
+	cr_assert_eq(store_recover(f.store, 2), 0);
+	cr_assert_eq(count_unreadable(), PIECE);
+}
+
+static void interrupt_resync(void)
+{
+	struct inode in = the_file();
+
+	in.stamp.epoch = STAMP_NONE;
+	inode_save(&f.txn, &in);
+	cr_assert_eq(meta_commit(store_meta(f.store), &f.txn.meta, false), 0);
+	cr_assert_eq(checksums_remove_file_some(store_meta(f.store), store_data(f.store), INO), 0);
+	cr_assert_eq(interrupted_make_repaired(f.store, store_position(f.store), "test"), 0);
+	repair();
+}
+
+Test(map_repair, an_interrupted_resync_keeps_the_rows_that_it_had)
+{
+	interrupt_resync();
+	cr_assert_eq(count_unreadable(), SIZE / 2);
+}
+
+Test(map_repair, a_file_in_objects_needs_no_backing_file)
+{
+	put_object(3, 0, SIZE);
+	interrupt_resync();
+	cr_assert_eq(count_unreadable(), 0);
+	cr_assert_eq(lengths_verify(store_lengths(f.store), INO), 0);
+}
+
+/* A repair has a file counted anew if it has lost holes. */
+Test(map_repair, objects_are_not_counted_as_holes)
+{
+	struct fs_view view = *store_view(f.store);
+	struct inode in = the_file();
+
+	view.has_maps = true;
+	cr_assert_eq(content_measure(&view, &in, &f.txn), 0);
+	cr_assert_eq(in.nr_holes, 0);
+}

@@ -164,7 +164,7 @@ void disks_get_space(struct disks *ds, uint64_t excluded, struct disk_space ret_
 	}
 }
 
-bool disks_measure(void *disks, uint64_t *ret_used, uint64_t *ret_size)
+bool disks_measure(void *disks, uint64_t *ret_used, uint64_t *ret_size, uint64_t *ret_nr)
 {
 	struct disk_space space[DISKS_MAX];
 	struct disks *ds = disks;
@@ -174,10 +174,11 @@ bool disks_measure(void *disks, uint64_t *ret_used, uint64_t *ret_size)
 	LOCK_SCOPE(&ds->lock);
 
 	disks_get_space(ds, 0, space);
-	*ret_used = *ret_size = 0;
+	*ret_used = *ret_size = *ret_nr = 0;
 	for (const struct disk_space *d = space; d < space + DISKS_MAX; d++) {
 		*ret_used += d->takes_replicas ? d->size - d->free : 0;
 		*ret_size += d->takes_replicas ? d->size : 0;
+		*ret_nr += d->takes_replicas;
 	}
 	return true;
 }

@@ -16,7 +16,7 @@ int disks_load(const char *state_dir, struct disks **ret_disks);
 /* False until the first disk is added, and for NULL. */
 bool disks_are_managed(const struct disks *ds);
 /* The sums over the disks that take replicas. False: only the state directory counts. */
-bool disks_measure(void *disks, uint64_t *ret_used, uint64_t *ret_size);
+bool disks_measure(void *disks, uint64_t *ret_used, uint64_t *ret_size, uint64_t *ret_nr);
 
 /*
  * Before a replica is opened; a new one gets its disk. 1: it was reported as lost, so it must not

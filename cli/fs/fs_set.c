@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/fs/fs.h"
+#include "cli/fs/fs_spread.h"
 #include "cli/lib/units.h"
 #include "common/escape.h"
 #include "common/input.h"
@@ -115,6 +116,8 @@ static const struct setting {
 	{ "ack=", parse_ack, set_ack },
 	{ "copies=", parse_copies, set_copies },
 	{ "rate=", parse_rate, set_rate },
+	{ "spread=", fs_spread_parse, fs_spread_set },
+	{ "spread-after=", fs_spread_after_parse, fs_spread_after_set },
 	{ 0 },
 };
 

@@ -337,13 +337,16 @@ static void put_node(struct wire_writer *w, const struct config_node *n)
 	put_u8(w, n->voter);
 }
 
-enum { NODE_HAS_OTHER_HOSTS = 0x80 };
+enum { NODE_HAS_RACK = 0x40, NODE_HAS_OTHER_HOSTS = 0x80 };
 
 static void put_node_flags(struct wire_writer *w, const struct config_node *n)
 {
-	put_u8(w, (uint8_t)(n->disk_full | n->site_quorum << 1 | (*n->other_hosts ? NODE_HAS_OTHER_HOSTS : 0)));
+	put_u8(w, (uint8_t)(n->disk_full | n->site_quorum << 1 | (*n->other_hosts ? NODE_HAS_OTHER_HOSTS : 0) |
+			    (*n->rack ? NODE_HAS_RACK : 0)));
 	if (*n->other_hosts)
 		put_name(w, n->other_hosts);
+	if (*n->rack)
+		put_name(w, n->rack);
 }
 
 static void put_fs(struct wire_writer *w, const struct config_fs *fs)
@@ -355,6 +358,16 @@ static void put_fs(struct wire_writer *w, const struct config_fs *fs)
 	put_u32(w, fs->server);
 	put_ids(w, fs->members, fs->nr_members);
 	put_ids(w, fs->in_sync, fs->nr_in_sync);
+}
+
+enum { FS_ACK_COPIES = 1, FS_IS_DATA = 2, FS_HAS_SPREAD_AFTER = 4, FS_SPREAD_SHIFT = 3 };
+
+static void put_fs_flags(struct wire_writer *w, const struct config_fs *fs)
+{
+	put_u8(w, (uint8_t)((fs->ack_copies ? FS_ACK_COPIES : 0) | (fs->is_data ? FS_IS_DATA : 0) |
+			    (fs->spread_after_s ? FS_HAS_SPREAD_AFTER : 0) | fs->spread << FS_SPREAD_SHIFT));
+	if (fs->spread_after_s)
+		put_u32(w, fs->spread_after_s);
 }
 
 enum { TOKEN_USED = 1, TOKEN_HAS_USES = 2 };
@@ -432,7 +445,7 @@ static void put_optional_parts(struct wire_writer *w, const struct config *c)
  * The first field is the format. 2: tokens with node and key, 4: wishes, 5: pid_bits, 6: ack_copies, 7: placement, shared
  * filesystems. From 7 on it is the cluster's level, and all versions must give the same bytes at one level (voices.h compares
  * their hashes). 8: the addresses of jobs, the services and the settings of balancing follow, up to the last that is in use.
- * 9: so do the declared jobs, and a node's other addresses follow its flags.
+ * 9: so do the declared jobs, and a node's other addresses and rack follow its flags. The byte of ack_copies has more flags.
  */
 int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 {
@@ -464,7 +477,7 @@ int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 		put_u32(&w, c->fs[i].want);
 	put_u8(&w, c->pid_bits);
 	for (size_t i = 0; i < c->nr_fs; i++)
-		put_u8(&w, c->fs[i].ack_copies);
+		put_fs_flags(&w, &c->fs[i]);
 	put_since_7(&w, c);
 	put_shared(&w, c);
 	put_optional_parts(&w, c);
@@ -589,6 +602,11 @@ static int get_node_flags(struct wire_reader *r, unsigned level, struct config_n
 		if (get_text(r, n->other_hosts, sizeof(n->other_hosts)) < 0 || !*n->other_hosts)
 			return -EBADMSG;
 	}
+	if (level >= CONFIG_SPREAD_LEVEL && flags & NODE_HAS_RACK) {
+		flags &= (uint8_t)~NODE_HAS_RACK;
+		if (get_text(r, n->rack, sizeof(n->rack)) < 0 || !*n->rack)
+			return -EBADMSG;
+	}
 	if (flags >> 1 >= (level < SITE_QUORUM_LEVEL ? 1 : NR_SITE_QUORUM))
 		return -EBADMSG;
 	n->disk_full = flags & 1;
@@ -621,10 +639,24 @@ static int get_since_5(struct wire_reader *r, struct config *c)
 	return 0;
 }
 
+static int get_fs_flags(struct wire_reader *r, unsigned level, struct config_fs *fs)
+{
+	uint8_t flags;
+
+	if (wire_get_u8(r, &flags) < 0 || flags >> FS_SPREAD_SHIFT > SPREAD_AUTO || (level < CONFIG_SPREAD_LEVEL && flags > FS_ACK_COPIES))
+		return -EBADMSG;
+	fs->ack_copies = flags & FS_ACK_COPIES;
+	fs->is_data = flags & FS_IS_DATA;
+	fs->spread = flags >> FS_SPREAD_SHIFT;
+	if (flags & FS_HAS_SPREAD_AFTER && (wire_get_u32(r, &fs->spread_after_s) < 0 || !fs->spread_after_s))
+		return -EBADMSG;
+	return 0;
+}
+
 static int get_since_6(struct wire_reader *r, struct config *c)
 {
 	for (size_t i = 0; i < c->nr_fs; i++)
-		if (get_flag(r, &c->fs[i].ack_copies) < 0)
+		if (get_fs_flags(r, c->level, &c->fs[i]) < 0)
 			return -EBADMSG;
 	return 0;
 }

@@ -33,6 +33,7 @@
 #define CONFIG_SHARED_MAX 64 /* Each takes a process on every node. */
 #define CONFIG_NAME_MAX 64
 #define CONFIG_ADDRESS_MAX 64
+#define CONFIG_RACK_MAX 24
 #define CONFIG_COPIES 3 /* of a filesystem, unless another number is asked for */
 
 /* Node states and their legal changes are OpenSSI's (clusternode_setinfo(3ssi)). Values are wire and disk format. */
@@ -71,6 +72,7 @@ struct config_node {
 	uint8_t key[32]; /* SHA-256 of its public key; zeros: not known, of a cluster that an older version made */
 	uint8_t key_state; /* config_keys.h */
 	enum node_use use;
+	char rack[CONFIG_RACK_MAX]; /* "": it shares a rack with no other node */
 	bool is_balancing_exception; /* to balancing_is_off of the cluster (config_balance.h) */
 	/* config_job.h */
 	uint32_t nr_evictions;

@@ -2,10 +2,12 @@
 /* The commands about filesystems, as config_apply.c says. */
 #include <assert.h>
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
 
 #include "cluster/config/config_apply.h"
+#include "cluster/config/config_spread.h"
 #include "cluster/config/junction.h"
 #include "cluster/config/config_tier.h"
 #include "common/array.h"
@@ -66,7 +68,7 @@ static int add_member(const struct config *c, struct config_fs *fs, uint32_t nod
 /* A filesystem is younger than its parent, so none can come below itself. */
 static int adopt(struct config *c, struct config_fs *orphan, const char *name)
 {
-	const struct config_fs *parent = config_fs_by_name(c, name);
+	const struct config_fs *parent = config_visible_fs(c, name);
 
 	if (!parent || parent->id >= orphan->id)
 		return parent ? -ELOOP : -ENOENT;
@@ -76,15 +78,22 @@ static int adopt(struct config *c, struct config_fs *orphan, const char *name)
 
 static_assert(CONFIG_FS_MAX <= JUNCTION_TAGS, "each filesystem can have a tag of its own");
 
+/* Low tags have more inode numbers (inode32.h), so data volumes leave them to other filesystems. */
+enum { VOLUME_TAG_MIN = 1000 };
+
 /* The next whose tag is free; 0: there is none. It is also the result of a command, which is an int. */
-static uint32_t next_fs_id(const struct config *c)
+static uint32_t next_fs_id(const struct config *c, bool is_data)
 {
 	uint32_t id = MAX(c->last_fs_id, c->nr_fs ? c->fs[c->nr_fs - 1].id : 0);
 	bool taken[JUNCTION_TAGS] = { false };
 
 	for (size_t i = 0; i < c->nr_fs; i++)
 		taken[junction_tag(c->fs[i].id)] = true;
-	while (c->nr_fs < CONFIG_FS_MAX && id < INT32_MAX)
+	if (is_data)
+		memset(taken, true, VOLUME_TAG_MIN);
+	else if (c->nr_fs && c->fs[c->nr_fs - 1].is_data && c->fs[c->nr_fs - 1].id == id && id < INT32_MAX / 2)
+		id = roundup(id, JUNCTION_TAGS);
+	while (c->nr_fs < CONFIG_FS_MAX && id < INT32_MAX && memchr(taken, false, sizeof(taken)))
 		if (!taken[junction_tag(++id)])
 			return id;
 	return 0;
@@ -93,7 +102,7 @@ static uint32_t next_fs_id(const struct config *c)
 int apply_add_fs(struct config *c, const char *name, const char *parent, struct config_fs *new)
 {
 	const struct config_fs *same = config_fs_by_name(c, name);
-	bool has_parent = c->nr_fs ? config_fs_by_name(c, parent) != NULL : !strcmp(parent, "/");
+	bool has_parent = c->nr_fs ? config_visible_fs(c, parent) != NULL : !strcmp(parent, "/");
 	struct config_fs *fs;
 
 	if (!apply_name_is_good(name, sizeof(new->name)))
@@ -106,7 +115,7 @@ int apply_add_fs(struct config *c, const char *name, const char *parent, struct 
 		return strcmp(same->parent, parent) ? -EEXIST : (int)same->id;
 	if (!has_parent)
 		return -ENOENT;
-	new->id = next_fs_id(c);
+	new->id = next_fs_id(c, false);
 	if (!new->id)
 		return -ENOSPC;
 	fs = config_add_fs(c, new->id);
@@ -135,6 +144,31 @@ int apply_fs_make(struct config *c, const struct cmd_fs_make *cmd)
 int apply_fs_create(struct config *c, const struct cmd_fs_create *cmd)
 {
 	return apply_fs_make(c, &(struct cmd_fs_make){ cmd->fs_name, cmd->parent, cmd->server, .copies = CONFIG_COPIES });
+}
+
+int apply_volume_make(struct config *c, const struct cmd_volume_make *cmd)
+{
+	struct config_fs new = { .parent = CONFIG_NO_PARENT, .epoch = 1, .nr_in_sync = 1, .copies = cmd->copies, .is_data = true }, *fs;
+	int r = 0;
+
+	if (c->level < CONFIG_SPREAD_LEVEL)
+		return -EOPNOTSUPP;
+	if (!cmd->members.n || cmd->members.n > cmd->copies || cmd->copies > CONFIG_MEMBERS_MAX)
+		return -EINVAL;
+	if (config_nr_volumes(c, cmd->copies) != cmd->expected)
+		return -EAGAIN;
+	for (size_t i = 0; !r && i < cmd->members.n; i++)
+		r = add_member(c, &new, cmd->members.v[i]);
+	new.id = config_nr_volumes_left(c) ? next_fs_id(c, true) : 0;
+	if (r < 0 || !new.id)
+		return r ?: -ENOSPC;
+	new.server = new.in_sync[0] = cmd->members.v[0];
+	snprintf(new.name, sizeof(new.name), CONFIG_VOLUME_PREFIX "%u", new.id);
+	fs = config_add_fs(c, new.id);
+	if (!fs)
+		return -ENOMEM;
+	*fs = new;
+	return (int)new.id;
 }
 
 static bool fill_shared(struct config_shared *s, const struct cmd_fs_share *cmd)
@@ -181,7 +215,7 @@ int apply_fs_rename(struct config *c, const struct cmd_fs_rename *cmd)
 
 	if (!fs)
 		return -ENOENT;
-	if (fs->id == JUNCTION_ROOT_FS)
+	if (fs->id == JUNCTION_ROOT_FS || fs->is_data)
 		return -EPERM;
 	if (!apply_name_is_good(cmd->fs_name, sizeof(fs->name)))
 		return -EINVAL;
@@ -192,6 +226,13 @@ int apply_fs_rename(struct config *c, const struct cmd_fs_rename *cmd)
 			strcpy(c->fs[i].parent, cmd->fs_name);
 	strcpy(fs->name, cmd->fs_name);
 	return 0;
+}
+
+static void remove_fs(struct config *c, uint32_t id)
+{
+	c->last_fs_id = MAX(c->last_fs_id, id);
+	BY_ID_REMOVE(c->fs, c->nr_fs, id);
+	BY_ID_REMOVE(c->shared, c->nr_shared, id);
 }
 
 int apply_fs_destroy(struct config *c, const struct cmd_fs_destroy *cmd)
@@ -209,9 +250,21 @@ int apply_fs_destroy(struct config *c, const struct cmd_fs_destroy *cmd)
 			return -EBUSY;
 		strcpy(c->fs[i].parent, CONFIG_NO_PARENT);
 	}
-	c->last_fs_id = MAX(c->last_fs_id, fs->id);
-	BY_ID_REMOVE(c->fs, c->nr_fs, cmd->fs);
-	BY_ID_REMOVE(c->shared, c->nr_shared, cmd->fs);
+	remove_fs(c, cmd->fs);
+	return 0;
+}
+
+int apply_volume_retire(struct config *c, const struct cmd_volume_retire *cmd)
+{
+	const struct config_fs *fs = fs_of(c, cmd->fs);
+
+	if (c->level < CONFIG_SPREAD_LEVEL)
+		return -EOPNOTSUPP;
+	if (!fs || !fs->is_data)
+		return -ENOENT;
+	if (config_pool_is_used(c, fs->copies))
+		return -EBUSY;
+	remove_fs(c, cmd->fs);
 	return 0;
 }
 
@@ -348,6 +401,8 @@ int apply_fs_place(struct config *c, const struct cmd_fs_place *cmd)
 	ids_remove(new.leaving, &new.nr_leaving, cmd->add);
 	if (removes)
 		ids_add(new.leaving, &new.nr_leaving, cmd->remove);
+	if (fs->is_data && adds != removes)
+		return -EPERM;
 	if (removes && !adds)
 		new.copies = (uint8_t)(copies_now(c, fs, cmd->remove) - 1);
 	else if (adds && !removes)
@@ -378,7 +433,7 @@ int apply_fs_set_copies(struct config *c, const struct cmd_fs_set_copies *cmd)
 
 	if (!fs)
 		return -ENOENT;
-	if (!cmd->copies || cmd->copies > CONFIG_MEMBERS_MAX)
+	if (!cmd->copies || cmd->copies > CONFIG_MEMBERS_MAX || fs->is_data)
 		return -EINVAL;
 	fs->copies = cmd->copies;
 	return 0;

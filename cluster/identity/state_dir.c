@@ -434,6 +434,7 @@ static struct config *first_config(const char *state_dir, const struct node_iden
 	*fs = (struct config_fs){ .id = 1, .name = "root", .parent = "/", .epoch = 1, .server = 1, .nr_members = 1, .nr_in_sync = 1 };
 	fs->members[0] = fs->in_sync[0] = 1;
 	fs->copies = CONFIG_COPIES;
+	fs->spread = c->level >= CONFIG_SPREAD_LEVEL ? id->spread : SPREAD_OFF;
 	return TAKE_PTR(c);
 }
 

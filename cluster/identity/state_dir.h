@@ -41,6 +41,7 @@ struct node_identity {
 	uint16_t port;		       /* base port */
 	uint8_t pid_bits; /* the cluster's (cluster/local/cpid.h); 0 is stored as CPID_BITS_ALL */
 	unsigned level;	  /* the cluster's, stored as the file's format; 0 is stored as LEVEL_FIRST */
+	uint8_t spread; /* for state_dir_init(): enum spread_mode of the root filesystem */
 	uint64_t version; /* of the configuration by which they vote: */
 	struct node_voter voters[NODE_VOTERS_MAX];
 	size_t nr_voters;

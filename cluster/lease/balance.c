@@ -5,7 +5,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
+#include "cluster/config/config_spread.h"
 #include "cluster/lease/placement.h"
 #include "common/cleanup.h"
 
@@ -18,6 +20,8 @@ enum {
 	GAIN_PERCENT = 80,
 	GAP_MS = 3000, /* Who was not asked for so long has not led meanwhile. */
 };
+
+#define RESERVE_MAX (UINT64_C(2) << 30)
 
 /* ---- usages ---- */
 
@@ -48,6 +52,31 @@ int usages_unpack(const struct wire_blob *rows, struct usages *ret_all)
 const struct wire_usage *usages_find(const struct usages *all, uint32_t fs, uint32_t node)
 {
 	return all->nr ? bsearch(&(struct wire_usage){ .node = node, .fs = fs }, all->v, all->nr, sizeof(*all->v), compare_usages) : NULL;
+}
+
+unsigned usages_nr_disks(const struct usages *all, const struct config_node *n)
+{
+	const struct wire_usage *u = usages_find(all, 0, n->id);
+
+	if (!u || !u->size || n->state != NODE_UP || n->use != NODE_STORES)
+		return 0;
+	return (unsigned)MIN(u->files ?: 1, UINT8_MAX);
+}
+
+uint64_t usages_free(const struct usages *all, uint32_t node)
+{
+	const struct wire_usage *u = usages_find(all, 0, node);
+
+	return u && u->size > u->bytes ? u->size - u->bytes : 0;
+}
+
+/* A replica lies on one disk, and the emptiest has at least the average. */
+bool usages_has_room(const struct usages *all, const struct config_node *n, uint64_t bytes)
+{
+	const unsigned nr_disks = usages_nr_disks(all, n);
+	const uint64_t room = nr_disks && !n->disk_full ? usages_free(all, n->id) / nr_disks : 0;
+
+	return room > bytes && room - bytes > MIN(usages_find(all, 0, n->id)->size / nr_disks / 10, RESERVE_MAX);
 }
 
 /* ---- the cluster as it would be after the moves so far ---- */
@@ -97,7 +126,7 @@ static void survey(struct plan *p, const struct placement *where, const struct u
 	for (size_t i = 0; i < p->c->nr_fs; i++) {
 		const struct config_fs *fs = &p->c->fs[i];
 		const struct wire_usage *u = usages_find(all, fs->id, fs->server);
-		struct host *h = host_of(p, fs->want ? fs->want : fs->server);
+		struct host *h = fs->is_data ? NULL : host_of(p, fs->want ? fs->want : fs->server);
 
 		p->guests[i] = (struct guest){ fs, h && placement_is_settled(where, fs) ? u : NULL };
 		if (h) {
@@ -142,12 +171,14 @@ static void note_served_by(struct plan *p, struct guest *g, struct host *to)
 
 /* ---- disk ---- */
 
-static struct host *roomiest_for(const struct plan *p, const struct guest *g)
+static struct host *roomiest_for(const struct plan *p, const struct guest *g, uint32_t from)
 {
+	const unsigned mates = config_rack_mates(p->c, g->fs, from, 0);
 	struct host *best = NULL;
 
 	for (struct host *h = p->hosts; h < p->hosts + p->c->nr_nodes; h++)
-		if (can_take_copy(h, g) && (!best || percent_used(h, g->u->bytes) < percent_used(best, g->u->bytes)))
+		if (can_take_copy(h, g) && config_rack_mates(p->c, g->fs, h->n->id, from) <= mates &&
+		    (!best || percent_used(h, g->u->bytes) < percent_used(best, g->u->bytes)))
 			best = h;
 	return best;
 }
@@ -161,12 +192,12 @@ static bool relieve_disk(struct plan *p, struct host *from)
 	for (struct guest *g = p->guests; g < p->guests + p->c->nr_fs; g++) {
 		if (!g->u || !config_fs_is_member(g->fs, from->n->id) || g->u->bytes < from->size / 100)
 			continue;
-		if ((!best || g->u->bytes > best->u->bytes) && roomiest_for(p, g))
+		if ((!best || g->u->bytes > best->u->bytes) && roomiest_for(p, g, from->n->id))
 			best = g;
 	}
 	if (!best)
 		return false;
-	to = roomiest_for(p, best);
+	to = roomiest_for(p, best, from->n->id);
 	snprintf(add_move(p, BALANCE_DISK, best, from, to)->reason, BALANCE_REASON_MAX, "The disk of %s is %u %% full, and that of %s will be %u %% with this copy.",
 		 from->n->name, percent_used(from, 0), to->n->name, percent_used(to, best->u->bytes));
 	from->used -= best->u->bytes < from->used ? best->u->bytes : from->used;
@@ -293,7 +324,7 @@ const struct config_fs *balance_unsettled(const struct config *c)
 	if (placement_init(&where, c, NULL, NULL, NULL) < 0)
 		return c->fs;
 	for (size_t i = 0; i < c->nr_fs; i++)
-		if (!placement_is_settled(&where, &c->fs[i]))
+		if (!c->fs[i].is_data && !placement_is_settled(&where, &c->fs[i]))
 			return &c->fs[i];
 	return NULL;
 }

@@ -6,7 +6,7 @@
  *   locality  nearly all requests of a busy filesystem come from one node: that one serves it, unless it would be the busiest by far
  *   load      the busiest server gives a filesystem away, when its receiver stays a fifth below what the giver had
  *
- * The margins keep each from undoing another, and a plan moves no filesystem twice. Pure core.
+ * The margins keep each from undoing another, and a plan moves no filesystem twice. Data volumes are left to spreader.h. Pure core.
  */
 #ifndef CFS_CLUSTER_BALANCE_H
 #define CFS_CLUSTER_BALANCE_H
@@ -25,6 +25,11 @@ struct usages {
 int usages_unpack(const struct wire_blob *rows, struct usages *ret_all);
 /* What NODE has said of FS (0: of its disk); NULL: nothing. */
 const struct wire_usage *usages_find(const struct usages *all, uint32_t fs, uint32_t node);
+/* The disks of N that can take replicas; 0 also if it is down, stores nothing or has not said. */
+unsigned usages_nr_disks(const struct usages *all, const struct config_node *n);
+uint64_t usages_free(const struct usages *all, uint32_t node);
+/* Can N take a replica of BYTES, and keep a reserve? */
+bool usages_has_room(const struct usages *all, const struct config_node *n, uint64_t bytes);
 
 struct balance_move {
 	enum balance_why { BALANCE_DISK, BALANCE_LOCALITY, BALANCE_LOAD } why; /* For the first the copy moves, else the server. */

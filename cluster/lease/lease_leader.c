@@ -571,7 +571,7 @@ static void choose_voters(const struct lease_leader *l, const struct lease_event
 static bool serves_or_directs(const struct config *c, uint32_t node)
 {
 	for (size_t i = 0; i < c->nr_fs; i++)
-		if (c->fs[i].server == node)
+		if (c->fs[i].server == node && !c->fs[i].is_data)
 			return true;
 	for (size_t i = 0; i < c->nr_vips; i++)
 		if (c->vips[i].director == node)

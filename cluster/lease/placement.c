@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "cluster/config/config_spread.h"
+
 static bool said_to_be_up(const void *ctx, const struct config_node *n)
 {
 	(void)ctx;
@@ -35,7 +37,7 @@ int placement_init(struct placement *p, const struct config *c, bool (*is_up)(co
 	if (!p->nodes)
 		return -ENOMEM;
 	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++) {
-		counts_of(p, fs->want ? fs->want : fs->server)->served++;
+		counts_of(p, fs->want ? fs->want : fs->server)->served += !fs->is_data;
 		for (size_t i = 0; i < fs->nr_members; i++) {
 			counts_of(p, fs->members[i])->copies++;
 			counts_of(p, fs->members[i])->making += !config_fs_in_sync(fs, fs->members[i]);
@@ -92,17 +94,31 @@ bool placement_is_settled(const struct placement *p, const struct config_fs *fs)
 	return !fs->want && fs->nr_members == placement_due(p, fs) && nr_staying(p, fs, true) == fs->nr_members;
 }
 
+bool placement_can_exchange(const struct placement *p, const struct config_fs *fs)
+{
+	return fs->nr_members < CONFIG_MEMBERS_MAX && placement_is_settled(p, fs);
+}
+
 /* ---- whom to choose ---- */
+
+static uint32_t lost_member(const struct placement *p, const struct config_fs *fs)
+{
+	for (size_t i = 0; p->is_lost && i < fs->nr_members; i++)
+		if (p->is_lost(p->ctx, fs->members[i]))
+			return fs->members[i];
+	return 0;
+}
 
 /* The node with room and the fewest copies. A full one is better than too few copies, but is no REPLACEMENT. */
 static uint32_t pick_newcomer(const struct placement *p, const struct config_fs *fs, bool replacement)
 {
+	const uint32_t lost = lost_member(p, fs);
 	const struct config_node *best = NULL;
 	uint64_t least = UINT64_MAX;
 
 	for (size_t i = 0; i < p->c->nr_nodes; i++) {
 		const struct config_node *n = &p->c->nodes[i];
-		uint64_t cost = (uint64_t)n->disk_full << 32 | p->nodes[i].copies;
+		uint64_t cost = (uint64_t)n->disk_full << 40 | (uint64_t)config_rack_mates(p->c, fs, n->id, lost) << 32 | p->nodes[i].copies;
 
 		if (cost >= least || n->use != NODE_STORES || config_fs_is_member(fs, n->id) || !p->is_up(p->ctx, n))
 			continue;
@@ -208,7 +224,8 @@ static uint32_t pick_spare(const struct placement *p, const struct config_fs *fs
 	for (size_t i = 0; i < fs->nr_members; i++) {
 		uint32_t id = fs->members[i];
 		bool stale = !config_fs_in_sync(fs, id), enough = good + is_dead(p, fs, id) > fs->copies;
-		uint64_t cost = (uint64_t)(stale + (stale && !is_up(p, id))) << 32 | counts_of(p, id)->copies;
+		uint64_t cost = (uint64_t)(stale + (stale && !is_up(p, id))) << 40 | (uint64_t)config_rack_mates(p->c, fs, id, 0) << 32 |
+				counts_of(p, id)->copies;
 
 		if (id != fs->server && stays(p, fs, id) && (stale || enough) && cost >= most) {
 			spare = id;

@@ -8,6 +8,7 @@
  *    verified first. Fewer are due only where there are not as many nodes that may have copies.
  *  - The server's copy never goes: another member is wanted as server first.
  *  - A node that shall have no copies gets none.
+ *  - A new copy goes to the rack that has the fewest, and a surplus one leaves the rack that has the most.
  *  - A copy on a node that has been down for too long is rebuilt elsewhere, and goes only when its replacement is in sync.
  *  - A surplus copy stays while an in-sync one has damage that is not repaired: it may have the only good bytes.
  *
@@ -52,6 +53,8 @@ struct placement_step placement_next(struct placement *p, const struct config_fs
 size_t placement_due(const struct placement *p, const struct config_fs *fs);
 /* Is all as it was asked for, and every copy in sync? */
 bool placement_is_settled(const struct placement *p, const struct config_fs *fs);
+/* Is it settled, and can it have one more member while a replica moves? */
+bool placement_can_exchange(const struct placement *p, const struct config_fs *fs);
 /* The node that could take over a replica of FS now; 0: none. */
 uint32_t placement_replacement(const struct placement *p, const struct config_fs *fs);
 /* Who should serve a new filesystem: one of the NR nodes AMONG, or of all if NR is 0. 0: none is up and has room. */

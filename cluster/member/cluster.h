@@ -27,7 +27,7 @@ struct cluster_conf {
 	/* May be NULL. On the cluster thread: the node may run its declared jobs until then. */
 	void (*renew_job_lease)(uint32_t epoch, uint64_t until_ms);
 	/* May be NULL. On a worker: the space for replicas. False: that of the state directory. */
-	bool (*measure_disks)(void *disks, uint64_t *ret_used, uint64_t *ret_size);
+	bool (*measure_disks)(void *disks, uint64_t *ret_used, uint64_t *ret_size, uint64_t *ret_nr);
 	void *disks;
 };
 

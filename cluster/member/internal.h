@@ -10,6 +10,7 @@
 #include "cluster/config/address_hints.h"
 #include "cluster/lease/balance.h"
 #include "cluster/lease/director.h"
+#include "cluster/lease/spreader.h"
 #include "cluster/member/cluster.h"
 #include "cluster/member/keys.h"
 #include "cluster/raft/raft_core.h"
@@ -169,7 +170,7 @@ struct cluster {
 	struct deferred *deferred;
 
 	void (*renew_job_lease)(uint32_t epoch, uint64_t until_ms);
-	bool (*measure_disks)(void *disks, uint64_t *ret_used, uint64_t *ret_size);
+	bool (*measure_disks)(void *disks, uint64_t *ret_used, uint64_t *ret_size, uint64_t *ret_nr);
 	void *disks;
 
 	/* site_quorum_io.c */
@@ -218,6 +219,8 @@ struct cluster {
 	} *usages; /* the leader's; common/by_id.h */
 	size_t nr_usages;
 	struct balancer balancer;
+	struct spreader spreader;
+	bool spreader_waits, spreader_is_due; /* its order is on the way; has been applied */
 
 	struct config_feed feed;     /* for those who ask this node */
 	struct config_cursor cursor; /* for what this node asks the leader */

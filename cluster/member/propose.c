@@ -282,10 +282,13 @@ static bool is_an_order(const struct wire_blob *b)
 	case CMD_fs_set_ack:
 	case CMD_fs_set_copies:
 	case CMD_fs_set_rate:
+	case CMD_fs_set_spread:
+	case CMD_fs_set_spread_after:
 	case CMD_fs_share:
 	case CMD_key_order:
 	case CMD_key_record:
 	case CMD_node_rename:
+	case CMD_node_set_rack:
 	case CMD_node_set_use:
 	case CMD_balance_program:
 	case CMD_balance_switch:

@@ -89,17 +89,74 @@ static void make_move(struct cluster *cl, const struct balance_move *m)
 		propose_cmd(cl, CMD_fs_want, &(struct cmd_fs_want){ m->fs, fs->epoch, m->to }, propose_ignore, NULL);
 }
 
-static void balance(struct cluster *cl, uint64_t now)
+/* Empty without memory. */
+static struct usages unpack_all(struct cluster *cl)
 {
 	struct usages all = { 0 };
-	struct balance_move m;
 	struct wire_writer w;
 	struct wire_blob rows = gather(cl, &w);
 
-	if (usages_unpack(&rows, &all) == 0 && balancer_step(&cl->balancer, cl->applied, &all, now, &m))
+	usages_unpack(&rows, &all);
+	wire_writer_release(&w);
+	return all;
+}
+
+static void balance(struct cluster *cl, uint64_t now)
+{
+	struct usages all = unpack_all(cl);
+	struct balance_move m;
+
+	if (balancer_step(&cl->balancer, cl->applied, &all, now, &m))
 		make_move(cl, &m);
 	free(all.v);
+}
+
+static void log_order(const struct config *c, const struct spreader_order *o)
+{
+	const struct cmd_fs_place *place = &o->cmd.place;
+
+	if (o->type == CMD_fs_begin_spread)
+		log_info("spread", "%s begins to spread: the cluster has more disks than it has replicas", config_fs_by_id(c, o->cmd.begin.fs)->name);
+	else if (o->type == CMD_fs_place)
+		log_info("spread", "%s: the replica on %s moves to %s, because %s", config_fs_by_id(c, place->fs)->name,
+			 config_node_by_id(c, place->remove)->name, config_node_by_id(c, place->add)->name, o->reason);
+}
+
+static void spread_done(void *ctx, int status, uint32_t result)
+{
+	struct cluster *cl = ctx;
+
+	(void)result;
+	cl->spreader_waits = false;
+	cl->spreader_is_due = status == 0;
+}
+
+static void propose_order_of_spreader(struct cluster *cl, const struct spreader_order *o)
+{
+	struct wire_writer w;
+
+	wire_writer_init(&w);
+	if (config_cmd_encode(&w, o->type, &o->cmd) == 0) {
+		log_order(cl->applied, o);
+		cl->spreader_waits = true;
+		propose_as_leader(cl, w.buf, w.len, spread_done, cl);
+	}
 	wire_writer_release(&w);
+}
+
+static void spread(struct cluster *cl, uint64_t now)
+{
+	struct spreader_order order;
+	struct usages all = { 0 };
+
+	cl->spreader_is_due = false;
+	if (!cl->lease_leader.leading || cl->lease_leader.ahead.node || cl->spreader_waits || cl->leaving)
+		return;
+	if (spreader_is_needed(cl->applied))
+		all = unpack_all(cl);
+	if (spreader_step(&cl->spreader, cl->applied, &all, now, &order))
+		propose_order_of_spreader(cl, &order);
+	free(all.v);
 }
 
 /* ---- every node ---- */
@@ -122,7 +179,7 @@ static void measured(void *arg)
 static void measure(void *arg)
 {
 	struct measure *m = arg;
-	bool is_known = m->cl->measure_disks && m->cl->measure_disks(m->cl->disks, &m->disk.bytes, &m->disk.size);
+	bool is_known = m->cl->measure_disks && m->cl->measure_disks(m->cl->disks, &m->disk.bytes, &m->disk.size, &m->disk.files);
 	struct statvfs st;
 
 	if (!is_known && statvfs(m->cl->state_dir, &st) == 0)
@@ -171,6 +228,8 @@ static void tell(struct cluster *cl)
 
 void usage_tick(struct cluster *cl, uint64_t now)
 {
+	if (cl->spreader_is_due || now >= cl->usage_ms)
+		spread(cl, now);
 	if (now < cl->usage_ms || cl->leaving)
 		return;
 	cl->usage_ms = now + TELL_MS;

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Data volumes, the settings of spreading, and racks (docs/design/spreading.md). The data volumes
+ * with the same number of copies are a pool.
+ */
+#ifndef CFS_CLUSTER_CONFIG_SPREAD_H
+#define CFS_CLUSTER_CONFIG_SPREAD_H
+
+#include "cluster/config/config.h"
+
+/* The volume's id follows. No other filesystem's name begins with a dot. */
+#define CONFIG_VOLUME_PREFIX ".data-"
+
+enum {
+	CONFIG_VOLUMES_MAX = 2048,
+	CONFIG_FS_RESERVED = 512, /* No data volume is made when only so many more would fit. */
+};
+
+/* As config_fs_by_name(), but NULL for a data volume. */
+const struct config_fs *config_visible_fs(const struct config *c, const char *name);
+/* The size of the pool of COPIES; with 0, of all pools. */
+size_t config_nr_volumes(const struct config *c, unsigned copies);
+size_t config_nr_volumes_left(const struct config *c);
+/* Does FS put its new objects on VOLUME? */
+bool config_fs_spreads_to(const struct config_fs *fs, const struct config_fs *volume);
+bool config_pool_is_used(const struct config *c, unsigned copies);
+/* Will FS begin to spread by itself, once there are more disks than replicas? */
+bool config_fs_awaits_spread(const struct config_fs *fs);
+/* FS->rate. A data volume has the lowest that is set for a filesystem that spreads to it. */
+uint64_t config_fs_rate(const struct config *c, const struct config_fs *fs);
+const char *spread_mode_name(enum spread_mode mode);
+
+bool config_rack_name_is_good(const char *name);
+/* How many members of FS stay in the rack of NODE, apart from NODE and EXCEPT. */
+unsigned config_rack_mates(const struct config *c, const struct config_fs *fs, uint32_t node,
+			   uint32_t except);
+
+#endif

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * What the leader does by itself for spreading and racks: it turns spreading on, makes and retires
+ * data volumes, evens them out (data_pool.h), and moves replicas of all filesystems into different
+ * racks. It only states wishes; placement.h carries them out safely. Pure core.
+ */
+#ifndef CFS_CLUSTER_SPREADER_H
+#define CFS_CLUSTER_SPREADER_H
+
+#include "cluster/lease/balance.h"
+
+enum {
+	SPREADER_WARM_MS = 1500, /* A new leader has heard of all disks by then. */
+	/* A replica larger than this moves only when moves have been due for so long. */
+	SPREADER_CHEAP_BYTES = 1 << 20,
+	SPREADER_STEADY_MS = 30000,
+	SPREADER_RETIRE_MS =
+		600000, /* A pool that is unused for so long loses its empty volumes. */
+};
+
+/* All zero at first. */
+struct spreader {
+	uint64_t since_ms, last_ms; /* it has been asked without a break */
+	uint64_t even_ms; /* when no move was due or under way */
+	uint64_t used_ms[CONFIG_MEMBERS_MAX + 1]; /* of each pool */
+};
+
+struct spreader_order {
+	enum config_cmd type;
+	union {
+		struct cmd_fs_begin_spread begin;
+		struct cmd_volume_make make;
+		struct cmd_volume_retire retire;
+		struct cmd_fs_place place;
+		struct cmd_fs_want want;
+	} cmd;
+	const char *reason; /* of CMD_fs_place */
+};
+
+/* False: spreader_step() has nothing to do, and needs no usages. */
+bool spreader_is_needed(const struct config *c);
+/* To be asked once a second, and when its last order has been applied. True: there is an order. */
+bool spreader_step(struct spreader *s, const struct config *c, const struct usages *all,
+		   uint64_t now_ms, struct spreader_order *ret_order);
+
+#endif

@@ -460,7 +460,7 @@ static void timer_closed(uv_handle_t *timer)
 {
 	struct object_client *cl = timer->data;
 
-	space_release(&cl->space);
+	volume_space_release(&cl->space);
 	free(cl);
 }
 

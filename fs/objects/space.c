@@ -19,7 +19,7 @@ uint64_t space_reserve(uint64_t total)
 	return MIN(total / 10, (uint64_t)64 << 30);
 }
 
-void space_release(struct volume_space *s)
+void volume_space_release(struct volume_space *s)
 {
 	for (size_t i = 0; i < s->nr_nodes; i++) {
 		free(s->nodes[i].disks);

@@ -48,7 +48,7 @@ static inline bool space_is_volume_of(const struct config_fs *volume, const stru
 	return volume->is_data && volume->copies == fs->copies;
 }
 
-void space_release(struct volume_space *s);
+void volume_space_release(struct volume_space *s);
 /* NULL: no memory. Other nodes may move. */
 struct space_node *space_node_of(struct volume_space *s, uint32_t node);
 bool space_node_is_usable(const struct volume_space *s, const struct config *c, uint32_t node,

@@ -18,6 +18,7 @@ class Column:
 
     is_shared = True
     serves_users = True
+    servers, clients = NODES, [CLIENT, OTHER, REMOTE]
     prefix = []  # This goes before each measured command.
 
     def __init__(self, name, lab, work, about):
@@ -41,7 +42,7 @@ class Column:
     def start(self):
         self.disk.mkdir()
         self.start_servers()
-        for node in [CLIENT, OTHER, REMOTE] if self.is_shared else [CLIENT]:
+        for node in self.clients if self.is_shared else [CLIENT]:
             self.sh(f"mkdir -p {self.root}", node)
             self.mount(node)
 
@@ -131,7 +132,7 @@ class MooseFs(Column):
         (home / "metadata.mfs").write_bytes((self.files / "var/lib/mfs/metadata.mfs.empty").read_bytes())
         (home / "exports").write_text("* / rw,alldirs,admin,maproot=0:0\n")
         self.start_server("mfsmaster", SERVER, {"EXPORTS_FILENAME": home / "exports"})
-        for node in NODES:
+        for node in self.servers:
             chunks = self.disk / f"chunks-{node}"
             chunks.mkdir()
             chunks.with_suffix(".cfg").write_text(f"{chunks}\n")

@@ -1,0 +1,59 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+#
+# Six equal disks hold three copies of a file as large as 1.5 disks, while nodes die.
+# tests/bench/spreading measures the pauses.
+. "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/large-files.sh"
+exec </dev/null
+trap lab_cleanup EXIT
+nodes=(node1 node2 node3 node4 node5 node6)
+disk=400 size=600
+
+die_and_return() # NODE
+{
+	lab cut "$1"
+	lab crash "$1"
+	sleep 3
+	lab heal "$1"
+	lab start "$1"
+}
+
+lab up 6 --disk ${disk}m
+on node1 cfs fs set root spread=on
+eventually 60 "the cluster is healthy" is_healthy
+eventually 60 "df shows all disks" holds free_mib -ge $size
+
+step "the primary and another node die while the file is written"
+large node6 write /cluster/file $size 15 &
+sleep 2
+die_and_return node1
+eventually 120 "the cluster is healthy" is_healthy
+die_and_return node4
+wait $!
+eventually 120 "the cluster is healthy" is_healthy
+must_hold stored_mib -ge $((3 * size))
+
+step "a node dies while it is read"
+large node4 read /cluster/file $size 5 &
+sleep 1
+die_and_return node2
+wait $!
+eventually 120 "the cluster is healthy" is_healthy
+
+step "df tells what can still be written, and a full filesystem loses nothing"
+left=$(free_mib)
+must_fail "No space left" on node5 dd if=/dev/zero of=/cluster/rest bs=1M count=$disk
+written=$(on node5 du -m /cluster/rest | cut -f1)
+((written >= left * 9 / 10 - 8 && written <= left + disk / 5)) || fail "df showed $left MiB, and $written were written"
+large node3 read /cluster/file $size
+on node5 rm /cluster/file /cluster/rest
+eventually 120 "the space is back" holds free_mib -ge $size
+eventually 120 "the cluster is healthy" is_healthy
+
+step "without delegations, the primary passes the file on"
+on node1 cfs fs set root ack=copies
+on node6 fallocate -l ${size}M /cluster/file
+large node6 write /cluster/file $size
+large node5 read /cluster/file $size
+eventually 120 "the cluster is healthy" is_healthy

@@ -1,0 +1,85 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+#
+# Files spread in place and come back, and always equal a twin on a local disk.
+. "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/large-files.sh"
+exec </dev/null
+trap lab_cleanup EXIT
+nodes=(node1 node2 node3 node4)
+must_equal() { must_be "$1" "$(sums node2 "$1")" "$(sums node4 "$2")"; } # DIR TWIN
+
+lab up 4 --disk 2g
+eventually 60 "three replicas are in sync" copies_in_sync node1 3
+on node4 mkdir /cluster/d /tmp/twin
+
+step "an existing file spreads in place"
+large node4 write /cluster/old 24
+on node1 cfs fs set root spread-after=1s spread=on
+eventually 60 "the file has left the root's replicas" holds own_mib -le 3
+eventually 60 "the cluster is healthy" is_healthy
+must_hold objects_mib -ge 69
+large node2 read /cluster/old 24
+
+step "a bulk write bypasses the primary"
+on node1 cfs fs set root spread-after=1h
+large node4 write /cluster/new 48
+must_hold own_mib -le 30
+large node3 read /cluster/new 48
+
+step "a copy and a snapshot share objects"
+before=$(stored_mib)
+on node2 cp /cluster/old /cluster/clone
+on node1 cfs snapshot create root shared
+on node2 truncate -s 0 /cluster/old
+must_hold stored_mib -le $((before + 7))
+large node3 read /cluster/clone 24
+on node2 rm /cluster/clone /cluster/new
+large node3 read /cluster/.snapshots/shared/old 24
+on node1 cfs snapshot remove root shared
+eventually 60 "the objects are deleted" holds objects_mib -eq 0
+end_if_short
+
+step "random changes, with snapshots and new primaries"
+on node1 cfs fs set root spread-after=1s
+for round in 1 2 3; do
+	large node4 change /cluster/d /tmp/twin "$round" 120 &
+	on node1 cfs fs move root "node$round"
+	wait $!
+	on node1 cfs snapshot create root "s$round"
+	on node4 cp -r /tmp/twin "/tmp/s$round"
+	must_equal /cluster/d /tmp/twin
+	sleep 2 # for the mover
+done
+must_hold objects_mib -ge 60
+on node1 cfs snapshot remove root s2
+
+step "a stream and a rollback have whole files"
+on node1 bash -ec 'set -o pipefail; cfs fs create far --at /cluster/far; cfs snapshot send root s1 | cfs snapshot receive far
+	cfs snapshot send root s3 --since s1 | cfs snapshot receive far'
+must_equal /cluster/far/d /tmp/s3
+on node1 cfs fs destroy far --force --yes
+on node1 cfs snapshot rollback root s1
+must_equal /cluster/d /tmp/s1
+
+step "the objects follow the number of replicas"
+before=$(objects_mib)
+on node1 cfs fs set root copies=2
+eventually 120 "a third is freed" holds objects_mib -le $((before * 9 / 10))
+
+step "the data comes back while it is changed"
+on node1 cfs fs set root spread=off &
+large node4 change /cluster/d /tmp/s1 4 60
+wait $!
+eventually 120 "no object is left" holds objects_mib -eq 0
+must_equal /cluster/d /tmp/s1
+must_equal /cluster/.snapshots/s3/d /tmp/s3
+on node1 cfs scrub --rate 1G root
+eventually 60 "the cluster is healthy" is_healthy
+
+step "the objects of a destroyed filesystem are deleted"
+on node1 cfs fs create doomed --at /cluster/doomed
+on node1 cfs fs set doomed spread=on
+large node4 write /cluster/doomed/file 32
+on node1 cfs fs destroy doomed --force --yes
+eventually 60 "no object is left" holds objects_mib -eq 0

@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include <criterion/criterion.h>
+
+#include "fs/objects/space.h"
+
+enum { NODES = 6, MIB = 1 << 20, DISK_MIB = 1000, NOW_MS = 5000 };
+
+static const struct config_fs user = { .copies = 3, .in_sync = { 1, 2, 3 }, .nr_in_sync = 3 };
+static struct volume_space space;
+static struct config *c;
+
+static void set_free(uint32_t node, uint64_t mib)
+{
+	for (size_t i = 0; i < c->nr_fs; i++)
+		if (config_fs_is_member(&c->fs[i], node))
+			space_note_disk(&space, c->fs[i].id, node, 0, (uint64_t)DISK_MIB * MIB,
+					mib * MIB);
+}
+
+/* Volume N is on node N and the next two. */
+static void set_up(void)
+{
+	c = config_new();
+	for (uint32_t id = 1; id <= NODES; id++) {
+		const uint32_t nodes[] = { id, id % NODES + 1, (id + 1) % NODES + 1 };
+		struct config_fs *fs = config_add_fs(c, id);
+
+		config_add_node(c, id)->state = NODE_UP;
+		*fs = (struct config_fs){ .id = id, .is_data = true, .copies = 3, .server = id };
+		config_ids_set(fs->members, &fs->nr_members, CONFIG_MEMBERS_MAX, nodes, 3);
+		config_ids_set(fs->in_sync, &fs->nr_in_sync, CONFIG_MEMBERS_MAX, nodes, 3);
+	}
+	for (uint32_t id = 1; id <= NODES; id++)
+		set_free(id, DISK_MIB);
+}
+
+static void tear_down(void)
+{
+	volume_space_release(&space);
+	config_unref(c);
+}
+
+TestSuite(space, .init = set_up, .fini = tear_down);
+
+static uint32_t choose(bool frees_own)
+{
+	return space_choose_volume(&space, c, &(struct space_wish){ &user, MIB, frees_own },
+				   NOW_MS);
+}
+
+static uint64_t free_mib(void)
+{
+	uint64_t total, left;
+
+	space_capacity(&space, c, &user, &total, &left);
+	return left / MIB;
+}
+
+static uint64_t fill(void)
+{
+	uint64_t mib = 0;
+
+	for (uint32_t volume; (volume = choose(false)); mib++)
+		space_note_put(&space, config_fs_by_id(c, volume), MIB);
+	return mib;
+}
+
+Test(space, equal_disks_fill_up_to_their_reserve)
+{
+	cr_assert_eq(free_mib(), 1800);
+	cr_assert_geq(fill(), 1790);
+}
+
+Test(space, the_capacity_is_what_can_be_written_beside_a_full_disk)
+{
+	set_free(1, 50);
+	cr_assert_eq(free_mib(), 900);
+	cr_assert_eq(fill(), 900);
+}
+
+Test(space, the_mover_may_use_the_reserve_of_the_disks_that_it_frees)
+{
+	for (uint32_t node = 1; node <= 4; node++)
+		set_free(node, 50);
+	cr_assert_eq(choose(false), 0);
+	cr_assert_geq(choose(true), 5);
+	set_free(6, 50);
+	cr_assert_eq(choose(true), 0);
+}
+
+Test(space, degraded_volumes_come_last_and_a_single_replica_never)
+{
+	for (size_t i = 0; i < NODES; i++)
+		c->fs[i].nr_in_sync = 1;
+	cr_assert_eq(choose(false), 0);
+	c->fs[0].nr_in_sync = 2;
+	cr_assert_eq(choose(false), 1);
+	c->fs[3].nr_in_sync = 3;
+	set_free(4, 200);
+	cr_assert_eq(choose(false), 4);
+	c->nodes[4].state = NODE_DOWN;
+	cr_assert_eq(choose(false), 1);
+}
+
+Test(space, a_reader_tries_its_own_node_first_and_a_dead_one_last)
+{
+	c->nodes[0].state = NODE_DOWN;
+	cr_assert_eq(space_choose_replica(&space, c, &c->fs[0], 3, 0, NOW_MS), 2);
+	cr_assert_eq(space_choose_replica(&space, c, &c->fs[0], 3, 4, NOW_MS), 1);
+	cr_assert_eq(space_choose_replica(&space, c, &c->fs[0], 3, 6, NOW_MS), 0);
+	cr_assert_eq(space_choose_replica(&space, c, &c->fs[0], 3, 7, NOW_MS), -1);
+}

@@ -18,15 +18,32 @@ struct sim_conf {
 	uint64_t storm_us, calm_us; /* how long faults strike, how long the cluster then has to come together */
 };
 
+/* What was done with objects. main.c has the words. */
+enum object_count {
+	COUNT_UPLOADS,
+	COUNT_DIRECT_READS,
+	COUNT_MOVES,
+	COUNT_FETCHES,
+	COUNT_INLINE_ROWS,
+	COUNT_WRITE_BACKS,
+	COUNT_CUTS,
+	COUNT_DELETIONS,
+	COUNT_SWEPT,
+	COUNT_TIER_PUTS,
+	COUNT_TIER_GETS,
+	NR_OBJECT_COUNTS
+};
+
 /* Of calls that changed something: all, those that a mount carried out by itself, and those of them that were lost. */
 struct sim_changes {
 	uint64_t all, local, lost;
+	uint64_t objects[NR_OBJECT_COUNTS];
 };
 
 struct sim_result {
 	uint64_t virtual_us, nr_calls;
 	struct sim_changes changes;
-	char why[420]; /* it failed */
+	char why[440]; /* it failed */
 };
 
 struct sim {

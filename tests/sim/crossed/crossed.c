@@ -2,8 +2,9 @@
 #include "tests/sim/crossed/crossed.h"
 
 #include "tests/sim/crossed/stage.h"
+#include "tests/sim/objects/objects.h"
 
-enum { START_MS = 5000, ACTIONS_BEFORE_BACKUP = 40, ACTIONS_AFTER_BACKUP = 30 };
+enum { START_MS = 5000, MOVING_MS = 600, ACTIONS_BEFORE_BACKUP = 40, ACTIONS_AFTER_BACKUP = 30 };
 
 /* Each seed runs in a process of its own. */
 static struct stage stage;
@@ -26,6 +27,20 @@ void crossed_mounted(struct machine *m)
 		workload_start(&stage.workload, m);
 }
 
+void crossed_note_object(struct known_object *o)
+{
+	volumes_note_object(&stage, o);
+}
+
+void crossed_note_move(uint64_t ino, uint64_t off, uint64_t end)
+{
+	struct tally_file *f = tally_find(stage.tally, ino);
+
+	if (f)
+		tally_move(stage.tally, f, (unsigned)(off / PIECE_BYTES),
+			   (unsigned)((end - off) / PIECE_BYTES));
+}
+
 static bool has_started(const struct stage *s)
 {
 	return s->mounted && stage_is_settled(s);
@@ -41,6 +56,10 @@ void crossed_run(struct run *r)
 	if (!stage_await(s, has_started, START_MS))
 		sim_fail(&r->sim, "the cluster does not start");
 	stage_work(s, ACTIONS_BEFORE_BACKUP);
+	if (r->scenario.objects) {
+		settings_start(r);
+		stage_pass(s, stage_between(s, 0, MOVING_MS));
+	}
 	snapshot_take(s);
 	disk_faults_back_up(s);
 	stage_work(s, stage_between(s, ACTIONS_AFTER_BACKUP / 2, 2 * ACTIONS_AFTER_BACKUP));

@@ -14,4 +14,10 @@ void crossed_configure(struct run *r, struct config *c);
 void crossed_run(struct run *r);
 void crossed_mounted(struct machine *m);
 
+struct known_object;
+/* The put of O has just been acknowledged. */
+void crossed_note_object(struct known_object *o);
+/* The primary has changed where these bytes of a file are. */
+void crossed_note_move(uint64_t ino, uint64_t off, uint64_t end);
+
 #endif

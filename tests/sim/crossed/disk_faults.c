@@ -8,27 +8,43 @@
 #include "cfsd/store/intent_file.h"
 #include "common/bytes.h"
 #include "tests/sim/crossed/stage.h"
+#include "tests/sim/oracle/objects.h"
 
 enum { SECTOR = 512, CANDIDATES_MAX = 64 };
 /* As in docs/design/disk.md: a slot, and its head with that of its first extent. */
 enum { REDO_SLOT_BYTES = 64 << 20, REDO_HEADS_BYTES = 40 + 25 };
 
-#define REPLICA "fs/1"
-
 /* ---- damage ---- */
 
-static struct disk_file *backing_file(const struct node *n, uint64_t ino)
+static struct disk_file *replica_file(const struct stage *s, const struct node *n, const char *path)
+{
+	char replica[16];
+
+	snprintf(replica, sizeof(replica), "fs/%u", s->target);
+	return disk_lookup(disk_lookup(n->disk->root, replica), path);
+}
+
+/* As tally_harm(). Objects are not told apart by their age. */
+static void harm_target(struct stage *s, uint32_t node, unsigned harm, uint64_t since_us)
+{
+	if (s->target == SIM_FS)
+		tally_harm(s->tally, node, harm, since_us);
+	else
+		volumes_harm(s, node, s->target, true);
+}
+
+static struct disk_file *backing_file(const struct stage *s, const struct node *n, uint64_t ino)
 {
 	char path[64];
 
-	snprintf(path, sizeof(path), REPLICA "/data/%02x/%016" PRIx64, (unsigned)(ino & 0xff), ino);
-	return disk_lookup(n->disk->root, path);
+	snprintf(path, sizeof(path), "data/%02x/%016" PRIx64, (unsigned)(ino & 0xff), ino);
+	return replica_file(s, n, path);
 }
 
 /* One of the files in LevelDB's directory that have PART in their name and are not empty. */
 static struct disk_file *pick_meta_file(struct stage *s, const struct node *n, const char *part)
 {
-	const struct disk_file *dir = disk_lookup(n->disk->root, REPLICA "/meta");
+	const struct disk_file *dir = replica_file(s, n, "meta");
 	struct disk_file *found[CANDIDATES_MAX];
 	unsigned nr = 0;
 
@@ -82,7 +98,7 @@ static bool damage_up_to(struct stage *s, struct disk_file *f, enum manner manne
 static bool damage_block(struct stage *s, const struct node *n, enum manner manner,
 			 struct tally_file *lf, unsigned block)
 {
-	struct disk_file *f = lf->ino ? backing_file(n, lf->ino) : NULL;
+	struct disk_file *f = lf->ino ? backing_file(s, n, lf->ino) : NULL;
 
 	if (!f || !lf->names || !lf->pieces[block * BLOCK_PIECES].synced ||
 	    !damage(s, f, manner, block * DISK_PAGE, (block + 1) * DISK_PAGE))
@@ -107,6 +123,41 @@ static void damage_backing_file(struct stage *s, const struct node *n, enum mann
 		if (damage_block(s, n, manner, f, stage_between(s, 0, FILE_BLOCKS - 1)))
 			return;
 	}
+}
+
+/* It is found by its bytes, because a look at the keys could tell the product of other damage. */
+static struct disk_file *find_object_file(struct disk_file *f, const struct known_object *o)
+{
+	struct disk_file *found = NULL;
+	uint8_t bytes[PIECE_BYTES];
+
+	for (const struct disk_name *e = f->names; e && !found; e = e->next)
+		found = find_object_file(e->file, o);
+	if (f->size == o->size && disk_read(f, bytes, PIECE_BYTES, DISK_PAGE) == PIECE_BYTES &&
+	    !memcmp(bytes, o->bytes + DISK_PAGE, PIECE_BYTES))
+		return f;
+	return found;
+}
+
+/* Half of the second faults hit the same object as the first. */
+static void damage_object(struct stage *s, const struct node *n, enum manner manner)
+{
+	struct disk_file *dir = replica_file(s, n, "data"), *f;
+	const bool is_same = s->hit_object && stage_between(s, 0, 1);
+	unsigned nr = 0;
+
+	for (struct known_object *o = objects_first(); o && !is_same; o = o->next)
+		if (o->place == s->target && o->is_acknowledged && !o->deleted_epoch &&
+		    o->size > DISK_PAGE && !stage_between(s, 0, nr++))
+			s->hit_object = o;
+	f = dir && s->hit_object ? find_object_file(dir, s->hit_object) : NULL;
+	if (!f)
+		return;
+	/* Objects of the same range may be equal there. */
+	for (struct known_object *o = objects_first(); o; o = o->next)
+		if (o->place == s->target && find_object_file(f, o))
+			volumes_harm_object(s, n->p.node_id, o);
+	damage(s, f, manner, DISK_PAGE, f->size);
 }
 
 /* A log has the changes since it began. After a resync or a replay, these may be all. */
@@ -136,9 +187,9 @@ static void damage_leveldb(struct stage *s, const struct node *n, const struct p
 		return;
 	s->suspect |= NODE_BIT(node);
 	if (fault->kind == DAMAGED_TABLE)
-		tally_harm(s->tally, node, HARM_META, 0);
+		harm_target(s, node, HARM_META, 0);
 	else if (fault->kind == DAMAGED_LOG)
-		tally_harm(s->tally, node, HARM_META, first_change_in(s, node, f));
+		harm_target(s, node, HARM_META, first_change_in(s, node, f));
 }
 
 /* Where the bytes of the page at OFF end, without the zeros that pad them. */
@@ -155,7 +206,7 @@ static uint64_t end_of_bytes(struct disk_file *f, uint64_t off)
 /* The valid entries end where the last write has ended. */
 static void damage_intent_log(struct stage *s, const struct node *n, enum manner manner)
 {
-	struct disk_file *f = backing_file(n, INTENT_INO);
+	struct disk_file *f = backing_file(s, n, INTENT_INO);
 	uint32_t node = n->p.node_id;
 	uint64_t last, off;
 
@@ -166,13 +217,13 @@ static void damage_intent_log(struct stage *s, const struct node *n, enum manner
 	if (!damage(s, f, manner, off, end_of_bytes(f, off)))
 		return;
 	s->suspect |= NODE_BIT(node);
-	tally_harm(s->tally, node, HARM_META | HARM_DATA, first_change_in(s, node, f));
+	harm_target(s, node, HARM_META | HARM_DATA, first_change_in(s, node, f));
 }
 
 /* A slot only repeats what its record has written elsewhere, so no copy goes with it. */
 static void damage_redo_slots(struct stage *s, const struct node *n, enum manner manner)
 {
-	struct disk_file *f = backing_file(n, 0);
+	struct disk_file *f = backing_file(s, n, 0);
 	uint64_t slot;
 
 	if (!f || !f->written_to)
@@ -227,7 +278,7 @@ static void restore_backup(struct stage *s, struct node *n)
 	bool has_witness =
 		p->nr_faults == 1 && (s->tally->in_sync & ~s->absent) == s->tally->first_members &&
 		(p->replicas == SIM_NODES || (p->replicas == 2 && p->event == EVENT_POWER_ALL));
-	bool by_files = !has_witness || stage_between(s, 0, 1);
+	bool by_files = !has_witness || volumes_lack_witness(s) || stage_between(s, 0, 1);
 	uint32_t node = n->p.node_id;
 
 	node_kill(n, stage_between(s, 1, 1000) * MS);
@@ -237,6 +288,7 @@ static void restore_backup(struct stage *s, struct node *n)
 	s->suspect |= NODE_BIT(node);
 	tally_harm(s->tally, node, HARM_META | HARM_DATA,
 		   s->tally->first_members & NODE_BIT(node) ? s->backup_us : 0);
+	volumes_harm(s, node, 0, true);
 }
 
 /* The disk has failed, which cfsd may not have noticed yet. */
@@ -261,7 +313,8 @@ static void inject(struct stage *s, const struct planned_fault *fault, struct no
 {
 	switch (fault->kind) {
 	case DAMAGED_BACKING_FILE:
-		return damage_backing_file(s, n, fault->manner);
+		return (s->target == SIM_FS ? damage_backing_file : damage_object)(s, n,
+										   fault->manner);
 	case DAMAGED_INTENT_LOG:
 		return damage_intent_log(s, n, fault->manner);
 	case DAMAGED_REDO_SLOTS:
@@ -284,10 +337,26 @@ static void inject(struct stage *s, const struct planned_fault *fault, struct no
 	}
 }
 
+/* Half of the faults are for a data volume, if there is one. A second one mostly follows the first.
+ */
+static void pick_target(struct stage *s)
+{
+	const struct config *c = s->run->config;
+
+	volumes_follow(s);
+	if (c->nr_fs == 1)
+		s->target = SIM_FS;
+	else if (!s->target || !stage_between(s, 0, 2))
+		s->target = stage_between(s, 0, 1) ?
+				    SIM_FS :
+				    c->fs[stage_between(s, 1, (unsigned)c->nr_fs - 1)].id;
+}
+
 /* Mostly a replica on which the filesystem depends while the event has taken another out. */
 static uint32_t pick_victim(struct stage *s)
 {
-	unsigned left = s->tally->members & ~s->struck;
+	unsigned left = (s->target == SIM_FS ? s->tally->members : s->volumes[s->target].members) &
+			~s->struck;
 
 	return stage_pick(s,
 			  left & ~s->absent && stage_between(s, 0, 4) ? left & ~s->absent : left);
@@ -308,7 +377,11 @@ void disk_faults_strike(struct stage *s, enum timing timing)
 		const struct planned_fault *fault = &s->plan->faults[i];
 		uint32_t node;
 
-		if (fault->timing != timing || fault->kind == NO_FAULT || !(node = pick_victim(s)))
+		if (fault->timing != timing || fault->kind == NO_FAULT)
+			continue;
+		pick_target(s);
+		node = pick_victim(s);
+		if (!node)
 			continue;
 		world_log(s->w, node, "crossed: fault %u strikes", i + 1);
 		note_discarded(s);

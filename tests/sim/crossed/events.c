@@ -136,6 +136,7 @@ static void rebuild(struct stage *s)
 		restore_wipe(stage_node(s, id)->disk, "fs");
 		durable_forget(stage_node(s, id)->dir, id, false);
 		tally_wipe(s->tally, id);
+		volumes_harm(s, id, 0, false);
 	}
 	stage_await(s, is_copying, PATIENCE_MS);
 	stage_allow_work(s, some_actions(s));

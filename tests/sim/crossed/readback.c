@@ -47,6 +47,8 @@ static bool may_fail(const struct tally_file *f, unsigned first)
 	unsigned meta = ~0U, data = ~0U;
 	bool is_synced = false;
 
+	if (f->was_in_lost_object[first / BLOCK_PIECES])
+		return true;
 	for (const struct piece *p = f->pieces + first; p < f->pieces + first + BLOCK_PIECES; p++) {
 		is_synced |= p->synced != 0;
 		meta &= p->written ? p->copies.meta : ~0U;

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "tests/sim/crossed/stage.h"
 
+#include "tests/sim/objects/objects.h"
+
 enum { STEP_MS = 2, WORK_MS = 1200, STOP_MS = 5000 /* as in cfsd/main.c */ };
 
 /* Each seed runs in a process of its own. */
@@ -24,6 +26,7 @@ bool stage_await(struct stage *s, bool (*is_reached)(const struct stage *s), uns
 			break;
 		world_run(s->w, s->w->now + STEP_MS * MS);
 		tally_follow(s->tally);
+		volumes_follow(s);
 		s->was_all_suspect |= !(s->tally->in_sync & ~s->suspect);
 	}
 	return false;
@@ -61,7 +64,8 @@ bool stage_is_settled(const struct stage *s)
 	/* A surplus replica stays as long as any damage does. */
 	if (fs->nr_members > s->plan->replicas && !s->tally->has_lost_last_copy)
 		return false;
-	return fs->nr_members >= s->plan->replicas && fs->nr_in_sync == fs->nr_members;
+	return fs->nr_members >= s->plan->replicas && fs->nr_in_sync == fs->nr_members &&
+	       objects_are_whole(s->run);
 }
 
 static void start_again(struct node *n)

@@ -8,6 +8,13 @@
 
 #include "tests/sim/crossed/workload.h"
 
+struct known_object;
+
+/* Sets of nodes. The faults of the bad ones can take later objects too. */
+struct volume_tally {
+	unsigned first_members, members, in_sync, bad;
+};
+
 struct stage {
 	struct run *run;
 	struct world *w;
@@ -27,6 +34,9 @@ struct stage {
 	uint64_t backup_us;
 	struct tally_file *hit_file; /* the backing file that was damaged last */
 	unsigned hit_block;
+	struct known_object *hit_object; /* the same on a data volume */
+	uint32_t target; /* the filesystem whose file the current fault damages */
+	struct volume_tally volumes[REPLICAS_MAX]; /* by id */
 };
 
 static inline unsigned stage_between(struct stage *s, unsigned lo, unsigned hi)
@@ -74,6 +84,16 @@ void disk_faults_back_up(struct stage *s);
 void disk_faults_strike(struct stage *s, enum timing timing);
 /* Disks work again and have room. Damage stays. */
 void disk_faults_end(struct stage *s);
+
+/* ---- volumes.c ---- */
+/* Takes note of the newest configuration. */
+void volumes_follow(struct stage *s);
+void volumes_note_object(struct stage *s, struct known_object *o);
+void volumes_harm_object(struct stage *s, uint32_t node, struct known_object *o);
+/* NODE may have lost all objects of VOLUME, or with 0 of all volumes. LASTS: later ones too. */
+void volumes_harm(struct stage *s, uint32_t node, uint32_t volume, bool lasts);
+/* Were all replicas of some volume struck or absent? */
+bool volumes_lack_witness(const struct stage *s);
 
 /* ---- events.c ---- */
 void event_play(struct stage *s);

@@ -12,7 +12,7 @@ enum { ALL_NODES = NODE_BIT(SIM_NODES + 1) - NODE_BIT(1) };
 
 static const struct copies unwritten = { ALL_NODES, ALL_NODES, UINT64_MAX };
 
-static unsigned set_of(const uint32_t *ids, size_t nr)
+unsigned tally_set_of(const uint32_t *ids, size_t nr)
 {
 	unsigned set = 0;
 
@@ -34,7 +34,7 @@ struct tally *tally_new(struct run *r)
 	assert(t);
 	t->run = r;
 	t->lacks_marks = r->config->level < LEVEL_NEWEST;
-	t->first_members = set_of(fs->members, fs->nr_members);
+	t->first_members = tally_set_of(fs->members, fs->nr_members);
 	tally_follow(t);
 	return t;
 }
@@ -102,8 +102,8 @@ void tally_follow(struct tally *t)
 	const struct config_fs *fs = &t->run->config->fs[0];
 	unsigned was_in_sync = t->in_sync, were_members = t->members;
 
-	t->in_sync = set_of(fs->in_sync, fs->nr_in_sync);
-	t->members = set_of(fs->members, fs->nr_members);
+	t->in_sync = tally_set_of(fs->in_sync, fs->nr_in_sync);
+	t->members = tally_set_of(fs->members, fs->nr_members);
 	if (t->in_sync == was_in_sync && t->members == were_members)
 		return;
 	for (uint32_t node = 1; node <= SIM_NODES; node++)
@@ -171,6 +171,18 @@ void tally_confirm_write(struct tally *t, struct tally_file *f, unsigned first, 
 	for (unsigned i = first; i < first + count; i++) {
 		f->pieces[i].synced = f->pieces[i].written;
 		note_sync(t, &f->pieces[i].copies, f->damaged[i / BLOCK_PIECES]);
+	}
+}
+
+void tally_move(struct tally *t, struct tally_file *f, unsigned first, unsigned count)
+{
+	tally_follow(t);
+	for (struct piece *p = f->pieces + first; p < f->pieces + first + count; p++) {
+		if (!p->written)
+			continue;
+		keep_only(t, &p->copies, t->in_sync & ~t->bad_meta, t->in_sync & ~t->bad_data);
+		if (p->copies.synced_us < now_us(t))
+			p->copies.synced_us = now_us(t);
 	}
 }
 
@@ -310,6 +322,14 @@ void tally_harm_block(struct tally *t, uint32_t node, struct tally_file *f, unsi
 		if (!p->copies.data)
 			f->damaged[block] = ALL_NODES;
 	}
+}
+
+void tally_lose_object_piece(struct tally *t, const uint8_t *bytes)
+{
+	const unsigned piece = get_le16(bytes + 4), id = get_le16(bytes + 6);
+
+	if (id && id <= t->nr_files && piece < FILE_PIECES)
+		t->files[id - 1].was_in_lost_object[piece / BLOCK_PIECES] = true;
 }
 
 void tally_wipe(struct tally *t, uint32_t node)

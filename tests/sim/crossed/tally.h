@@ -40,6 +40,7 @@ struct tally_file {
 	struct copies copies;
 	struct piece pieces[FILE_PIECES];
 	unsigned damaged[FILE_BLOCKS]; /* the nodes on which each block was hit */
+	bool was_in_lost_object[FILE_BLOCKS];
 };
 
 struct tally {
@@ -58,6 +59,7 @@ struct tally {
 #define TALLY_EACH(t, f) \
 	for (struct tally_file *f = (t)->files; f < (t)->files + (t)->nr_files; f++)
 
+unsigned tally_set_of(const uint32_t *ids, size_t nr);
 struct tally *tally_new(struct run *r);
 /* Takes note of the newest configuration. */
 void tally_follow(struct tally *t);
@@ -70,6 +72,9 @@ void tally_confirm_create(struct tally *t, struct tally_file *f);
 void tally_write(struct tally *t, struct tally_file *f, unsigned first, unsigned count,
 		 uint8_t *buf);
 void tally_confirm_write(struct tally *t, struct tally_file *f, unsigned first, unsigned count);
+/* The pieces go into an object or come back, so they depend on new keys. It needs no confirmation.
+ */
+void tally_move(struct tally *t, struct tally_file *f, unsigned first, unsigned count);
 void tally_confirm_syncfs(struct tally *t);
 void tally_unlink(struct tally *t, unsigned slot);
 void tally_confirm_unlink(struct tally *t, unsigned slot);
@@ -83,6 +88,8 @@ enum harm { HARM_META = 1, HARM_DATA = 2 };
 /* NODE may have lost whatever was not synced before SINCE_US, and whatever comes later. */
 void tally_harm(struct tally *t, uint32_t node, unsigned harm, uint64_t since_us);
 void tally_harm_block(struct tally *t, uint32_t node, struct tally_file *f, unsigned block);
+/* An object without a good copy has these bytes, which say what piece they are. */
+void tally_lose_object_piece(struct tally *t, const uint8_t *bytes);
 /* NODE is out of sync and has lost its whole replica. */
 void tally_wipe(struct tally *t, uint32_t node);
 

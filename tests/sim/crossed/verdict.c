@@ -14,6 +14,7 @@
 
 #include "tests/sim/crossed/readback.h"
 #include "tests/sim/crossed/stage.h"
+#include "tests/sim/objects/objects.h"
 #include "tests/sim/oracle/warnings.h"
 #include "tests/sim/os/console.h"
 #include "tests/sim/os/status.h"
@@ -35,7 +36,8 @@ static bool may_report_loss(const struct stage *s)
 {
 	unsigned witnesses = s->tally->first_members & ~s->struck & ~s->absent;
 
-	return s->tally->has_lost_last_copy || s->was_all_suspect || (s->suspect && !witnesses);
+	return s->tally->has_lost_last_copy || s->was_all_suspect ||
+	       (s->suspect && (!witnesses || volumes_lack_witness(s)));
 }
 
 /* Without such a fault, no block is damaged. */
@@ -244,4 +246,6 @@ void verdict_reach(struct stage *s)
 	if (!has_failed(s) && st.is_scrub_complete && !st.scrub_damage && s->struck &&
 	    stage_between(s, 0, 1))
 		check_restart(s, &st);
+	if (s->run->scenario.objects && !may_report_loss(s))
+		objects_come_to_rest(s->run);
 }

@@ -14,6 +14,7 @@
 #include "fs/kv/meta_key.h"
 #include "fs/kv/store_keys.h"
 #include "fuse/state/request.h"
+#include "tests/sim/objects/objects.h"
 #include "tests/sim/oracle/decisions.h"
 #include "tests/sim/oracle/owners.h"
 #include "tests/sim/oracle/snapshots.h"
@@ -124,7 +125,7 @@ int __wrap_rpc_call(struct rpc_conn *conn, enum msg_type type, const void *req, 
 /* Only the root filesystem is, and only after oracle_start(). */
 static bool is_judged(const struct store *s)
 {
-	return history && os_self && s == ((struct node *)os_self)->store;
+	return history && os_self && s == ((struct node *)os_self)->replicas[SIM_FS].store;
 }
 
 static uint64_t inode_made(const uint8_t *record, size_t len)
@@ -226,6 +227,16 @@ static struct state *note_record(const struct record *rec)
 }
 
 WRAPS(store_apply);
+
+static int apply_and_watch(struct store *s, const struct record *rec)
+{
+	int r = __real_store_apply(s, rec);
+
+	if (!r)
+		watch_applied(s, rec);
+	return r;
+}
+
 /*
  * The first who applies a record has made it. It is noted beforehand, because a server that is killed in the middle may have
  * it afterwards. If it has not, it may make another one at that position.
@@ -235,7 +246,7 @@ int __wrap_store_apply(struct store *s, const struct record *rec)
 	struct state *known;
 
 	if (!is_judged(s))
-		return __real_store_apply(s, rec);
+		return apply_and_watch(s, rec);
 	known = history_find(history, rec->pos);
 	if (known && known->maker != os_self->node_id) {
 		known->maker = 0;
@@ -245,7 +256,7 @@ int __wrap_store_apply(struct store *s, const struct record *rec)
 	/* This may be the last chance to see a snapshot. */
 	if (known->snapshots != known->parent->snapshots)
 		oracle_check_snapshots(s);
-	return __real_store_apply(s, rec);
+	return apply_and_watch(s, rec);
 }
 
 WRAPS(volume_apply_soon);
@@ -282,8 +293,12 @@ int __wrap_store_recover(struct store *s, uint64_t epoch)
 	int r;
 
 	((struct node *)os_self)->run->has_lost = true;
-	if (!is_judged(s))
-		return __real_store_recover(s, epoch);
+	if (!is_judged(s)) {
+		r = __real_store_recover(s, epoch);
+		if (r >= 0)
+			watch_recovered(s);
+		return r;
+	}
 	check_choice(node, pos);
 	/* A recovery that was killed may have moved the position on already. */
 	if (!recovering[node] || history_find(history, pos))

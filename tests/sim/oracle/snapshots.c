@@ -9,6 +9,7 @@
 
 #include "fs/snapshot/snapshot_view.h"
 #include "fs/stream/delta.h"
+#include "tests/sim/oracle/objects.h"
 #include "tests/sim/oracle/receiver.h"
 #include "tests/sim/oracle/survey.h"
 
@@ -108,7 +109,7 @@ static ssize_t read_unchecked(void *store, uint64_t ino, void *buf, size_t len, 
 void snapshots_survey(uint32_t node, struct store *s, const struct state *at,
 		      enum snapshot_survey how)
 {
-	struct fs_view live = *store_view(s);
+	struct fs_view live = objects_view(s);
 	struct snapshot_table t;
 
 	if (!at->snapshots)
@@ -150,6 +151,7 @@ static void send_next(struct receiver *rc, const struct taken *target)
 
 void snapshots_survey_streams(struct store *s, const struct state *at)
 {
+	const struct fs_view live = objects_view(s);
 	const struct taken *first = NULL;
 	struct snapshot_table t;
 	struct receiver rc;
@@ -157,7 +159,7 @@ void snapshots_survey_streams(struct store *s, const struct state *at)
 	if (!at->snapshots)
 		return;
 	load_table(s, &t);
-	receiver_init(&rc, (struct snapshots){ store_view(s), &t });
+	receiver_init(&rc, (struct snapshots){ &live, &t });
 	for (size_t i = 0; i < at->snapshots->nr; i++) {
 		const struct taken *taken = &at->snapshots->all[i];
 

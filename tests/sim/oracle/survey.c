@@ -10,6 +10,7 @@
 #include "fs/inode/dentry.h"
 #include "fs/inode/inode.h"
 #include "fs/ops/recount.h"
+#include "tests/sim/oracle/objects.h"
 
 static bool has_entries_of(const struct fs_view *view, const struct model_inode *dir)
 {
@@ -66,11 +67,12 @@ static int miscounted(void *sim, enum quota_type type, uint32_t id, const struct
 
 const struct model *survey_recovered(struct sim *sim, uint32_t node, struct store *s, const struct model *m, bool may_rot)
 {
+	const struct fs_view view = objects_view(s);
 	struct model *found = model_copy(m);
 
 	for (size_t i = 0; i < m->nr; i++) {
 		const struct model_inode *in = m->inodes[i];
-		const char *wrong = in->freed && !in->nlink ? NULL : read_inode(store_view(s), model_edit(found, in->ino), may_rot);
+		const char *wrong = in->freed && !in->nlink ? NULL : read_inode(&view, model_edit(found, in->ino), may_rot);
 
 		if (wrong)
 			sim_fail(sim, "inode %" PRIu64 " %s on node%u", in->ino, wrong, node);

@@ -84,6 +84,16 @@ static void skip_syncs(struct repl *r, uint64_t now_ms, struct repl_actions *out
 	}
 }
 
+static void note_role(struct node *n, const struct repl *r)
+{
+	const bool is_in_sync = repl_copy(r) == LEASE_COPY_WHOLE && (r->role == REPL_SERVER || r->role == REPL_STANDBY);
+
+	if (r->fs.id == SIM_FS)
+		n->is_in_sync = is_in_sync;
+	if (r->fs.id < REPLICAS_MAX)
+		n->replicas[r->fs.id].is_in_sync = is_in_sync;
+}
+
 void __wrap_repl_step(struct repl *r, const struct repl_event *ev, struct repl_actions *out)
 {
 	if (ev->type == REPL_EV_YIELD)
@@ -101,8 +111,7 @@ void __wrap_repl_step(struct repl *r, const struct repl_event *ev, struct repl_a
 		repl_emit(out, REPL_ACT_COMMIT)->pos.lsn = r->committed = r->last.lsn;
 	if (breaks_on(JOIN_UNSYNCED))
 		skip_syncs(r, ev->now_ms, out);
-	if (r->fs.id == SIM_FS)
-		((struct node *)os_self)->is_in_sync = repl_copy(r) == LEASE_COPY_WHOLE && (r->role == REPL_SERVER || r->role == REPL_STANDBY);
+	note_role((struct node *)os_self, r);
 }
 
 /* ---- the consensus ---- */

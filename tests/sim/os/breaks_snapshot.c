@@ -3,6 +3,7 @@
 #include "cfsd/clients/tenure_io.h"
 #include "cfsd/replica/sync.h"
 #include "cfsd/snapshot/creation.h"
+#include "tests/sim/objects/objects.h"
 #include "tests/sim/os/breaks.h"
 #include "tests/sim/os/wraps.h"
 
@@ -17,7 +18,7 @@ int __wrap_sync_start_own(struct volume *v, uint64_t ino,
 		finish(v, 0);
 		return 0;
 	}
-	if (breaks_on(ino ? SHADOW_UNSYNCED : SNAPSHOT_UNSYNCED))
+	if (breaks_on(ino ? SHADOW_UNSYNCED : SNAPSHOT_UNSYNCED) || breaks_skip_write_back_sync())
 		ino = INODE_ROOT;
 	return __real_sync_start_own(v, ino, finish);
 }

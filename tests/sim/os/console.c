@@ -22,6 +22,7 @@ struct console {
 	void (*take)(void *ctx, const void *rep);
 	void *ctx;
 	int status;
+	bool is_awaited;
 };
 
 /* Each seed runs in a process of its own. */
@@ -93,8 +94,12 @@ static void start(struct console *c, struct run *r)
 	task_start(&c->p, console_main, c);
 }
 
-int console_call(struct run *r, uint32_t node, enum msg_type type, const void *req,
-		 void (*take)(void *ctx, const void *rep), void *ctx)
+bool console_is_busy(void)
+{
+	return console.status == PENDING || console.is_awaited;
+}
+
+void console_begin(struct run *r, uint32_t node, enum msg_type type, const void *req)
 {
 	struct console *c = &console;
 
@@ -103,12 +108,29 @@ int console_call(struct run *r, uint32_t node, enum msg_type type, const void *r
 	c->host = r->nodes[node - 1]->host;
 	c->type = type;
 	c->req = req;
-	c->take = take;
-	c->ctx = ctx;
+	c->take = NULL;
 	c->status = PENDING;
 	loop_post(&c->loop, 1, dial, c);
+}
+
+static void await_answer(struct console *c)
+{
+	c->is_awaited = true;
 	while (c->status == PENDING)
 		world_run(c->p.w, c->p.w->now + MS);
+	c->is_awaited = false;
+}
+
+int console_call(struct run *r, uint32_t node, enum msg_type type, const void *req,
+		 void (*take)(void *ctx, const void *rep), void *ctx)
+{
+	struct console *c = &console;
+
+	await_answer(c);
+	console_begin(r, node, type, req);
+	c->take = take;
+	c->ctx = ctx;
+	await_answer(c);
 	return c->status;
 }
 

@@ -11,6 +11,9 @@
 /* Calls the file service of NODE. Returns the status; if that is 0, TAKE has got the reply. */
 int console_call(struct run *r, uint32_t node, enum msg_type type, const void *req,
 		 void (*take)(void *ctx, const void *rep), void *ctx);
+/* Begins a call and ignores its result. The console must not be busy, and REQ must stay. */
+void console_begin(struct run *r, uint32_t node, enum msg_type type, const void *req);
+bool console_is_busy(void);
 /* Gives the order to one node after the other, until one has answered it. */
 int console_order(struct run *r, enum config_cmd type, const void *cmd);
 

@@ -13,6 +13,7 @@
 #include "cfsd/replica/resync.h"
 #include "cfsd/volume/volume.h"
 #include "cluster/events/event.h"
+#include "tests/sim/objects/objects.h"
 #include "tests/sim/oracle/warnings.h"
 #include "tests/sim/os/breaks.h"
 #include "tests/sim/os/run.h"
@@ -70,8 +71,11 @@ int __wrap_store_open_replica(const char *dir, const char *witness_path, struct 
 {
 	struct node *n = (struct node *)os_self;
 	int r = __real_store_open_replica(dir, witness_path, ret_s);
+	int fs = atoi(strrchr(dir, '/') + 1);
 
-	if (atoi(strrchr(dir, '/') + 1) == SIM_FS)
+	if (fs < REPLICAS_MAX)
+		n->replicas[fs].store = r < 0 ? NULL : *ret_s;
+	if (fs == SIM_FS)
 		n->store = r < 0 ? NULL : *ret_s;
 	/* A run is shorter than the product's period. */
 	if (!r && world_chance(n->p.w, 700000))
@@ -82,6 +86,18 @@ int __wrap_store_open_replica(const char *dir, const char *witness_path, struct 
 	if (r < 0 && !n->disk->nr_errors && !n->disk->is_damaged)
 		sim_fail(&n->run->sim, "%s cannot open its copy (%s), and its disk never failed", n->name, strerror(-r));
 	return r;
+}
+
+/* Another filesystem's store may get its address. */
+WRAPS(store_close);
+void __wrap_store_close(struct store *s)
+{
+	struct node *n = (struct node *)os_self;
+
+	for (size_t fs = 0; s && n && fs < REPLICAS_MAX; fs++)
+		if (n->replicas[fs].store == s)
+			memset(&n->replicas[fs], 0, sizeof(n->replicas[fs]));
+	__real_store_close(s);
 }
 
 /* A repair leaves out what it cannot read, synced or not. That is as designed, and nothing that the usual oracle could judge. */
@@ -166,6 +182,7 @@ static void cfsd_main(void *arg)
 	}
 	n->cfsd.state_dir = n->dir;
 	n->cfsd.witness_dir = n->name;
+	n->cfsd.tiers = &tier_in_memory;
 	if (n->run->scenario.corosync)
 		n->cfsd.site_quorum = (struct site_quorum_source){ ask_corosync, n };
 	n->cfsd.readers = (unsigned)world_between(n->p.w, 0, 4);

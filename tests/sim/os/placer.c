@@ -98,7 +98,7 @@ static void choose_to_restore(struct placer *pl, const struct config *c)
 	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++) {
 		if (fs->nr_leaving)
 			return want(pl, "add", CMD_fs_place, &(struct cmd_fs_place){ fs->id, fs->leaving[0] }, fs->id, fs->leaving[0]);
-		if (fs->copies != SIM_NODES)
+		if (fs->copies != SIM_NODES && !fs->is_data)
 			return want(pl, "all copies", CMD_fs_set_copies, &(struct cmd_fs_set_copies){ fs->id, SIM_NODES }, fs->id, 0);
 	}
 }

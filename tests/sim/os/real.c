@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "tests/sim/crossed/crossed.h"
+#include "tests/sim/objects/objects.h"
 #include "tests/sim/oracle/oracle.h"
 #include "tests/sim/os/run.h"
 #include "tests/sim/os/status.h"
@@ -124,6 +125,8 @@ static void build(struct run *r)
 		add_second_fs(c);
 	if (r->scenario.work == WORK_SPREAD)
 		add_spread_fs(c);
+	if (r->scenario.objects)
+		objects_configure(r, c);
 	r->config = c;
 	r->links = links_new(w);
 	programs_init(r);
@@ -143,14 +146,16 @@ static void build(struct run *r)
 		rot_start(r);
 	if (r->scenario.snapshots)
 		snapshotter_start(r);
+	if (r->scenario.objects)
+		settings_start(r);
 	if (r->scenario.plot)
 		plot_start(r);
 }
 
-/* Nothing strikes but wishes. */
-static bool is_quiet(const struct scenario *sc)
+bool scenario_is_quiet(const struct scenario *sc)
 {
-	if (sc->mishap || sc->corosync || sc->full || sc->crashes || sc->places || sc->upgrades || sc->rots || sc->snapshot_ambush)
+	if (sc->mishap || sc->corosync || sc->full || sc->crashes || sc->places || sc->upgrades || sc->rots || sc->snapshot_ambush ||
+	    sc->object_ambush)
 		return false;
 	return !sc->plot && !sc->kills && !sc->stops && !sc->cuts && !sc->freezes && !sc->disks && (!sc->ambush || sc->ambush == AMBUSH_SLOW);
 }
@@ -160,14 +165,18 @@ bool run_is_whole(const struct run *r)
 	for (unsigned i = 0; i < SIM_NODES; i++)
 		if (!r->sim.world.procs[i + 1].up || r->nodes[i]->ended || !r->nodes[i]->is_in_sync)
 			return false;
-	return r->config->fs[0].nr_in_sync == SIM_NODES;
+	return r->config->fs[0].nr_in_sync == SIM_NODES && objects_are_whole(r);
 }
 
 static bool is_together(const struct run *r)
 {
+	const struct config_fs *last = &r->config->fs[r->config->nr_fs - 1];
+
+	while (last->is_data)
+		last--;
 	if (!placer_is_through(r) || !upgrader_is_through() || !rot_is_through() || !snapshotter_is_through())
 		return false;
-	if (!programs_are_over(r) || !run_is_whole(r) || r->config->fs[r->config->nr_fs - 1].nr_in_sync < SIM_NODES)
+	if (!programs_are_over(r) || !run_is_whole(r) || last->nr_in_sync < SIM_NODES)
 		return false;
 	for (unsigned i = 1; i < SIM_NODES; i++)
 		if (store_position(r->nodes[i]->store).lsn != store_position(r->nodes[0]->store).lsn)
@@ -234,6 +243,8 @@ static void check_status(struct run *r)
 	}
 	/* A replica that was catching up can have more than those that lost power. CFS cannot tell that from a restored snapshot. */
 	excused = (r->config->fs[0].stale_epoch ? LOSS_STALE : 0) | (r->has_doubted_snapshots ? LOSS_METADATA : 0);
+	for (size_t i = 0; i < r->config->nr_fs; i++)
+		excused |= r->config->fs[i].is_data && r->config->fs[i].stale_epoch ? LOSS_STALE : 0;
 	if (st.has_loss && (!st.loss_causes || st.loss_causes & ~excused))
 		sim_fail(&r->sim, "a loss is reported, and nothing was lost");
 }
@@ -264,29 +275,47 @@ static void shut_down(struct run *r)
 		await_end(r, &r->nodes[i]->p, r->nodes[i]->name);
 }
 
+static void check_copies(struct run *r)
+{
+	for (unsigned i = 0; i < SIM_NODES && !r->sim.failed; i++)
+		oracle_check_copy(i + 1, r->nodes[i]->store);
+}
+
+static void check_objects(struct run *r)
+{
+	objects_come_to_rest(r);
+	if (world_chance(&r->sim.world, 500000))
+		objects_bring_back(r);
+	check_copies(r);
+}
+
 static void run(struct run *r)
 {
 	struct world *w = &r->sim.world;
 
 	build(r);
+	/* The first objects come only after the upgrade. */
+	if (r->scenario.objects && r->scenario.upgrades)
+		r->sim.conf.storm_us += r->sim.conf.storm_us / 2;
 	while (!r->sim.failed && w->now < r->sim.conf.storm_us)
 		world_run(w, w->now + 100 * MS);
 	r->over = true;
 	if (r->sim.failed)
 		return;
-	if (is_quiet(&r->scenario))
+	if (scenario_is_quiet(&r->scenario))
 		check_moves(r);
 	calm_down(r);
 	/* The last server has the history that counts. */
 	if (!r->sim.failed)
 		oracle_check(store_position(node_server(r)->store));
-	if (is_quiet(&r->scenario) && r->scenario.work == WORK_OWNERS && r->scenario.eager && !r->sim.changes.local)
+	if (scenario_is_quiet(&r->scenario) && r->scenario.work == WORK_OWNERS && r->scenario.eager && !r->sim.changes.local)
 		sim_fail(&r->sim, "no mount has changed anything by itself, so nothing was shown about owners");
-	for (unsigned i = 0; i < SIM_NODES && !r->sim.failed; i++)
-		oracle_check_copy(i + 1, r->nodes[i]->store);
+	check_copies(r);
 	leftovers_check(r);
 	snapshotter_remove_all(r);
 	check_status(r);
+	if (r->scenario.objects)
+		check_objects(r);
 	if (!r->sim.failed && world_chance(w, 200000))
 		shut_down(r);
 }
@@ -296,6 +325,8 @@ static void run_crossed(struct run *r)
 	struct config *c = first_config();
 
 	crossed_configure(r, c);
+	if (r->scenario.objects)
+		objects_configure(r, c);
 	r->config = c;
 	r->links = links_new(&r->sim.world);
 	for (unsigned i = 0; i < SIM_NODES; i++)

@@ -184,7 +184,7 @@ int __wrap_resync_prepare_store(struct volume *v)
 {
 	struct node *n = (struct node *)os_self;
 
-	if (rot && rot->dark && rot->dark->disk == n->disk) {
+	if (rot && rot->dark && rot->dark->disk == n->disk && v->fs == SIM_FS) {
 		rot->dark = NULL;
 		n->p.is_watched = true;
 		list_backing_files(n);

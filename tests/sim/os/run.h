@@ -15,6 +15,7 @@
 #include "tests/sim/sim.h"
 
 enum { MACHINES_MAX = SIM_MACHINES_MAX, SECOND_FS = SIM_FS + 1, SPREAD_FS = 3 /* So many has WORK_SPREAD, with the root. */ };
+enum { REPLICAS_MAX = 1024 }; /* The data volumes have lower ids. */
 
 struct run;
 
@@ -34,6 +35,10 @@ struct node {
 	bool has_replayed; /* its intent log, at any start */
 	unsigned nr_resyncs; /* that it has begun */
 	bool is_in_sync; /* it serves or stands by, with a whole copy */
+	struct {
+		struct store *store;
+		bool is_in_sync;
+	} replicas[REPLICAS_MAX]; /* the same by filesystem */
 	void (*ended)(struct node *n); /* by itself */
 };
 
@@ -89,7 +94,7 @@ enum work { WORK_FILES, WORK_NAMES, WORK_CONTENTS, WORK_QUOTAS, WORK_LOCKS, WORK
 
 /* What a seed is about. */
 struct scenario {
-	char name[96];
+	char name[112];
 	bool is_crossed; /* tests/sim/crossed runs the seed, by this plan */
 	struct plan plan;
 	enum work work;
@@ -105,6 +110,8 @@ struct scenario {
 	bool upgrades; /* the cluster's level is raised */
 	bool snapshots; /* are taken and removed */
 	bool snapshot_ambush; /* all nodes often lose power just then */
+	bool objects; /* the root filesystem spreads (tests/sim/objects) */
+	bool object_ambush; /* faults strike between the steps of that */
 	bool lying_disks; /* keep other bytes of a new copy than they were given, now and then */
 	bool rots;    /* bits flip in backing files, and scrubs run */
 	bool outage;  /* with `rots`: the only node with a good copy has lost power */
@@ -248,6 +255,8 @@ void leftovers_check(struct run *r);
 /* ---- real.c ---- */
 /* All nodes run and are in sync. */
 bool run_is_whole(const struct run *r);
+/* Nothing strikes but wishes. */
+bool scenario_is_quiet(const struct scenario *sc);
 
 /* ---- scenarios.c ---- */
 /* WANTED: as for --scenario, or NULL. */

@@ -88,6 +88,7 @@ static const struct kind {
 	{ "corosync-storm", 0, { .corosync = true }, choose_storm },
 	{ "late-sizes", 0, { .late_sizes = true }, NULL },
 	{ "snapshot-ambush", 0, { .snapshots = true, .snapshot_ambush = true, .power = true }, NULL },
+	{ "object-ambush", 0, { .objects = true, .object_ambush = true, .power = true }, NULL },
 	{ "node-crashes", 2, { .mishap = "node-dies-at-work" }, NULL },
 	{ "flicker", 3, { .mishap = "node-dies-at-work", .power = true }, NULL },
 	{ "mount-crashes", 2, { .mishap = "mount-dies-at-work", .crashes = true }, NULL },
@@ -138,15 +139,29 @@ static const char *after_slash(const char *wanted)
 	return slash ? slash + 1 : "";
 }
 
-static const char snapshots_prefix[] = "snapshots+";
+static const char snapshots_prefix[] = "snapshots+", objects_prefix[] = "objects+";
 
-/* Skips that prefix of *WANTED, which may be NULL. */
-static bool wants_snapshots(const char **wanted)
+/* Skips PREFIX in *WANTED, which may be NULL. */
+static bool skip_prefix(const char **wanted, const char *prefix)
 {
-	if (!*wanted || strncmp(*wanted, snapshots_prefix, strlen(snapshots_prefix)))
+	if (!*wanted || strncmp(*wanted, prefix, strlen(prefix)))
 		return false;
-	*wanted += strlen(snapshots_prefix);
+	*wanted += strlen(prefix);
 	return true;
+}
+
+struct features {
+	bool snapshots, objects;
+};
+
+/* They may come in either order. */
+static struct features skip_prefixes(const char **wanted)
+{
+	struct features f = { .objects = skip_prefix(wanted, objects_prefix) };
+
+	f.snapshots = skip_prefix(wanted, snapshots_prefix);
+	f.objects |= skip_prefix(wanted, objects_prefix);
+	return f;
 }
 
 /* WANTED is KIND, KIND/WORK, /WORK or crossed/WORDS. What it leaves out stays as it is. */
@@ -171,26 +186,32 @@ bool scenario_exists(const char *wanted)
 {
 	size_t kind = 0, work = 0;
 
-	wants_snapshots(&wanted);
+	skip_prefixes(&wanted);
 	return parse(wanted, &kind, &work);
 }
 
-static struct scenario choose_crossed(struct world *w, const char *words, bool snapshots)
+static struct scenario choose_crossed(struct world *w, const char *words, bool snapshots, bool objects)
 {
-	struct scenario sc = { .is_crossed = true, .snapshots = snapshots, .plan = plan_choose(w, words), .nr_machines = 1 };
+	struct scenario sc = { .is_crossed = true, .snapshots = snapshots, .objects = objects, .plan = plan_choose(w, words), .nr_machines = 1 };
 
 	sc.ack_copies = world_chance(w, 300000);
 	sc.eager = world_chance(w, 300000);
-	snprintf(sc.name, sizeof(sc.name), "%scrossed/", snapshots ? snapshots_prefix : "");
+	snprintf(sc.name, sizeof(sc.name), "%s%scrossed/", objects ? objects_prefix : "", snapshots ? snapshots_prefix : "");
 	plan_describe(&sc.plan, strchr(sc.name, 0), sizeof(sc.name) - strlen(sc.name));
 	world_log(w, 0, "scenario %s", sc.name);
 	return sc;
 }
 
+static bool has_contents(enum work work)
+{
+	return work != WORK_NAMES && work != WORK_LOCKS && work != WORK_LOOKS && work != WORK_SPREAD;
+}
+
 struct scenario scenario_choose(struct world *w, uint64_t seed, const char *wanted)
 {
 	/* This draws no random number, so that the other seeds stay the regression tests that they are. */
-	const bool may_snapshot = !wanted && seed % 10 < 3, must_snapshot = wants_snapshots(&wanted);
+	const bool may_snapshot = !wanted && seed % 10 < 3, may_spread = !wanted && (seed % 10 == 0 || seed % 10 == 7);
+	const struct features must = skip_prefixes(&wanted);
 	size_t kind = 0, work = world_between(w, 0, ARRAY_LEN(works) - 1);
 	struct scenario sc;
 
@@ -200,7 +221,7 @@ struct scenario scenario_choose(struct world *w, uint64_t seed, const char *want
 		parse(wanted, &kind, &work);
 	sc = kinds[kind].given;
 	if (sc.is_crossed && !(wanted && *wanted == '/'))
-		return choose_crossed(w, after_slash(wanted), may_snapshot || must_snapshot);
+		return choose_crossed(w, after_slash(wanted), may_snapshot || must.snapshots, may_spread || must.objects);
 	/* It has none of the works. */
 	if (sc.is_crossed)
 		sc = kinds[kind = 0].given;
@@ -212,8 +233,13 @@ struct scenario scenario_choose(struct world *w, uint64_t seed, const char *want
 	if (sc.rots && sc.work != WORK_FILES && sc.work != WORK_OWNERS)
 		sc.work = WORK_CONTENTS;
 	sc.is_upgraded = !sc.upgrades && !sc.places && world_chance(w, 600000);
-	sc.snapshots |= must_snapshot || (may_snapshot && (sc.is_upgraded || sc.upgrades || sc.places));
-	sc.is_upgraded |= sc.corosync || (sc.snapshots && !sc.upgrades);
+	sc.snapshots |= must.snapshots || (may_snapshot && (sc.is_upgraded || sc.upgrades || sc.places));
+	sc.objects |= must.objects || (may_spread && has_contents(sc.work));
+	/* A lying disk cannot tell which filesystem is being copied. */
+	sc.objects &= !sc.lying_disks;
+	if (sc.objects && !has_contents(sc.work) && !*after_slash(wanted))
+		sc.work = work % 2 ? WORK_OWNERS : WORK_CONTENTS;
+	sc.is_upgraded |= sc.corosync || ((sc.snapshots || sc.objects) && !sc.upgrades);
 	sc.nr_machines = (unsigned)world_between(w, 2, MACHINES_MAX);
 	sc.busy = world_chance(w, sc.work == WORK_LOOKS ? 500000 : 200000);
 	sc.pause_us = (sc.work == WORK_LOOKS ? 60 : 250) * MS;
@@ -222,8 +248,8 @@ struct scenario scenario_choose(struct world *w, uint64_t seed, const char *want
 		kinds[kind].choose(w, &sc);
 	sc.second_fs = sc.work == WORK_MAPPED && !sc.plot && !sc.disks && !sc.lying_disks && world_chance(w, 600000);
 	sc.long_cache |= world_chance(w, sc.work == WORK_LOOKS ? 300000 : 100000) && !wanted;
-	snprintf(sc.name, sizeof(sc.name), "%s%s/%s", sc.snapshots && !sc.snapshot_ambush ? snapshots_prefix : "", kinds[kind].name,
-		 works[sc.work]);
+	snprintf(sc.name, sizeof(sc.name), "%s%s%s/%s", sc.objects && !sc.object_ambush ? objects_prefix : "",
+		 sc.snapshots && !sc.snapshot_ambush ? snapshots_prefix : "", kinds[kind].name, works[sc.work]);
 	world_log(w, 0, "scenario %s%s%s", sc.name, sc.busy ? ", on busy machines" : "", sc.eager ? ", with eager mounts" : "");
 	return sc;
 }

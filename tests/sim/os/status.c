@@ -23,13 +23,15 @@ static void take_scrub_state(void *ctx, const void *msg)
 
 	world_log(os_self->w, os_self->proc, "status: %.*s", (int)rep->state.len,
 		  (const char *)rep->state.p);
-	st->has_loss = json_is_object(json_object_get(state, "loss"));
-	st->loss_causes = (unsigned)json_integer_value(
+	st->has_loss |= json_is_object(json_object_get(state, "loss"));
+	st->loss_causes |= (unsigned)json_integer_value(
 		json_object_get(json_object_get(state, "loss"), "causes"));
-	st->is_unreadable = json_is_true(json_object_get(state, "unreadable"));
-	st->is_scrubbing = json_is_object(json_object_get(state, "running"));
-	st->is_scrub_complete = json_is_object(last) && !counts(last, "incomplete_steps") &&
-				!counts(last, "read_errors");
+	st->loss_number = (uint64_t)json_integer_value(
+		json_object_get(json_object_get(state, "loss"), "number"));
+	st->is_unreadable |= json_is_true(json_object_get(state, "unreadable"));
+	st->is_scrubbing |= json_is_object(json_object_get(state, "running"));
+	st->is_scrub_complete &= json_is_object(last) && !counts(last, "incomplete_steps") &&
+				 !counts(last, "read_errors");
 	for (size_t i = 0; i < ARRAY_LEN(damage); i++)
 		if (counts(last, damage[i]))
 			st->scrub_damage = damage[i];
@@ -45,26 +47,39 @@ static void take_damage(void *ctx, const void *msg)
 	st->nr_damaged += rep->damaged;
 }
 
-static int control_scrub(struct run *r, enum scrub_action action, struct status *st)
+/* The configuration may be replaced during each call, so a filesystem is named by its index. */
+static int control_scrub(struct run *r, size_t index, enum scrub_action action, struct status *st)
 {
-	const struct config_fs *fs = &r->config->fs[0];
-	struct msg_scrub_control_req req = { .fs = SIM_FS,
+	const struct config_fs *fs = &r->config->fs[index];
+	struct msg_scrub_control_req req = { .fs = fs->id,
 					     .epoch = fs->epoch,
-					     .action = (uint8_t)action };
+					     .action = (uint8_t)action,
+					     .value = action == SCRUB_ACKNOWLEDGE_LOSS ?
+							      st->loss_number :
+							      0 };
 
 	return console_call(r, fs->server, MSG_scrub_control, &req, take_scrub_state, st);
 }
 
-int status_ask(struct run *r, struct status *ret_status)
+static int ask_filesystem(struct run *r, size_t index, struct status *st)
 {
-	struct status st = { 0 };
-	int err = control_scrub(r, SCRUB_QUERY, &st);
+	const struct msg_damage_stat_req req = { r->config->fs[index].id };
+	int err = control_scrub(r, index, SCRUB_QUERY, st);
 
 	for (uint32_t node = 1; node <= SIM_NODES && !err; node++)
-		if (config_fs_is_member(&r->config->fs[0], node))
-			err = console_call(r, node, MSG_damage_stat,
-					   &(struct msg_damage_stat_req){ SIM_FS }, take_damage,
-					   &st);
+		if (config_fs_is_member(&r->config->fs[index], node))
+			err = console_call(r, node, MSG_damage_stat, &req, take_damage, st);
+	return err;
+}
+
+int status_ask(struct run *r, struct status *ret_status)
+{
+	struct status st = { .is_scrub_complete = true };
+	int err = 0;
+
+	for (size_t i = 0; i < r->config->nr_fs && !err; i++)
+		if (!i || r->config->fs[i].is_data)
+			err = ask_filesystem(r, i, &st);
 	if (!err)
 		*ret_status = st;
 	return err;
@@ -73,8 +88,20 @@ int status_ask(struct run *r, struct status *ret_status)
 int status_start_scrub(struct run *r)
 {
 	struct status st = { 0 };
+	int err = 0;
 
-	return control_scrub(r, SCRUB_START, &st);
+	for (size_t i = 0; i < r->config->nr_fs && !err; i++)
+		if (!i || r->config->fs[i].is_data)
+			err = control_scrub(r, i, SCRUB_START, &st);
+	return err;
+}
+
+int status_acknowledge_loss(struct run *r)
+{
+	struct status st = { 0 };
+	int err = control_scrub(r, 0, SCRUB_QUERY, &st);
+
+	return st.has_loss ? control_scrub(r, 0, SCRUB_ACKNOWLEDGE_LOSS, &st) : err;
 }
 
 bool status_is_healthy(const struct status *st)

@@ -25,6 +25,12 @@ static unsigned pick(struct user *u, unsigned n)
 	return program_pick(u->p, n);
 }
 
+/* The first page never goes into an object, and the first of an object is in no backing file. */
+static unsigned used_cells(const struct user *u)
+{
+	return USED_CELLS + (u->p->run->scenario.objects ? PAGE_CELLS : 0);
+}
+
 static int pick_dir(struct user *u)
 {
 	return pick(u, 2) ? u->dir : u->top;
@@ -248,7 +254,7 @@ static void do_fstat(struct user *u)
 /* The kernel looks at the size and at each page by itself. */
 static void do_read(struct user *u)
 {
-	unsigned first = pick(u, USED_CELLS / PAGE_CELLS) * PAGE_CELLS, want = (1 + pick(u, 2)) * PAGE_CELLS;
+	unsigned first = pick(u, used_cells(u) / PAGE_CELLS) * PAGE_CELLS, want = (1 + pick(u, 2)) * PAGE_CELLS;
 	struct call *c = begin(u, CALL_SIZE, u->fd, (struct call){ 0 });
 	int r = sys_read(u->k, u->fd, u->buf, want * CELL_BYTES, first * CELL_BYTES);
 	unsigned got = r < 0 ? 0 : (unsigned)r / CELL_BYTES;
@@ -267,7 +273,7 @@ static void do_read(struct user *u)
 
 static void do_truncate(struct user *u)
 {
-	struct call *c = begin(u, CALL_TRUNCATE, u->fd, (struct call){ .count = pick(u, 4) ? pick(u, USED_CELLS) : 0 });
+	struct call *c = begin(u, CALL_TRUNCATE, u->fd, (struct call){ .count = pick(u, 4) ? pick(u, used_cells(u)) : 0 });
 
 	oracle_answer(c, sys_ftruncate(u->k, u->fd, c->count * CELL_BYTES));
 }
@@ -286,7 +292,7 @@ static void write_cells(struct user *u, enum call_kind kind, unsigned first, uns
 
 static void do_write(struct user *u)
 {
-	unsigned first = pick(u, USED_CELLS), in_page = first % PAGE_CELLS;
+	unsigned first = pick(u, used_cells(u)), in_page = first % PAGE_CELLS;
 
 	if (!(u->flags & O_APPEND) && pick(u, 3))
 		write_cells(u, CALL_WRITE, first, 1 + pick(u, PAGE_CELLS - in_page));

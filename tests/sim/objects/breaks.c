@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Broken rules of objects (docs/design/spreading.md). */
+#include "tests/sim/os/breaks.h"
+
+#include "cfsd/objects/job.h"
+#include "cfsd/objects/sweep.h"
+#include "cfsd/objects/write_back.h"
+#include "cfsd/replica/sync.h"
+#include "cfsd/volume/reply.h"
+#include "fs/ops/own.h"
+#include "fuse/objects/upload.h"
+#include "tests/sim/objects/objects.h"
+#include "tests/sim/os/wraps.h"
+
+/* The threads that are in those jobs with a broken rule. */
+static const struct task *writing_back, *sweeping;
+
+/* ---- syncs ---- */
+
+WRAPS(sync_start);
+void __wrap_sync_start(struct request *r)
+{
+	if (r->kind->type == MSG_object_put && breaks_on(OBJECT_UNSYNCED))
+		reply_when_committed(r, 0);
+	else
+		__real_sync_start(r);
+}
+
+WRAPS(job_is_durable);
+bool __wrap_job_is_durable(struct volume *v, uint64_t lsn)
+{
+	return breaks_on(DELETED_EARLY) || __real_job_is_durable(v, lsn);
+}
+
+WRAPS(write_back_step);
+void __wrap_write_back_step(struct volume *v)
+{
+	writing_back = breaks_on(ROW_DROPPED_EARLY) ? os_task : NULL;
+	__real_write_back_step(v);
+	writing_back = NULL;
+}
+
+bool breaks_skip_write_back_sync(void)
+{
+	return writing_back == os_task;
+}
+
+WRAPS(map_set);
+int __wrap_map_set(struct map_edit *e, uint64_t ino, struct map_row row, const void *bytes)
+{
+	if (row.kind == MAP_INLINE && breaks_on(WRITE_CUTS_ROW))
+		return map_cut(e, ino, row.off, row.end);
+	return __real_map_set(e, ino, row, bytes);
+}
+
+/* ---- writers ---- */
+
+WRAPS(sweep_tick);
+void __wrap_sweep_tick(struct volume *v)
+{
+	sweeping = breaks_on(WRITER_SWEPT) ? os_task : NULL;
+	__real_sweep_tick(v);
+	sweeping = NULL;
+}
+
+WRAPS(tenure_alive);
+struct tenure *__wrap_tenure_alive(const struct tenures *ts, uint64_t id)
+{
+	return sweeping && sweeping == os_task ? NULL : __real_tenure_alive(ts, id);
+}
+
+/* A mount names all its objects after its first delegation, */
+WRAPS(upload_begin);
+struct upload *__wrap_upload_begin(struct fstree *t, struct msg_ship_req *msg,
+				   void (*done)(void *ctx), void *ctx)
+{
+	static uint64_t first_tenures[WORLD_PROCS_MAX];
+	uint64_t *first = &first_tenures[os_self->proc];
+	const uint64_t tenure = msg->tenure;
+	struct upload *u;
+
+	*first = *first ?: tenure;
+	if (breaks_on(ENDED_WRITER_NAMED))
+		msg->tenure = *first;
+	u = __real_upload_begin(t, msg, done, ctx);
+	msg->tenure = tenure;
+	return u;
+}
+
+/* and the primary takes them. */
+WRAPS(own_ship);
+int __wrap_own_ship(struct op_env *env, const struct msg_ship_req *req, struct txn *txn)
+{
+	struct msg_ship_req rest = *req;
+
+	if (!req->parts.len || !breaks_on(ENDED_WRITER_NAMED))
+		return __real_own_ship(env, req, txn);
+	rest.parts.len = 0;
+	return __real_own_ship(env, &rest, txn) ?:
+		       wire_put_bytes(&txn->parts, req->parts.p, req->parts.len);
+}
+
+/* ---- moves ---- */
+
+WRAPS(object_service_note_change);
+void __wrap_object_service_note_change(struct object_service *s, const struct txn *txn,
+				       uint64_t now_ms)
+{
+	__real_object_service_note_change(s, txn, now_ms);
+	for (size_t i = 0; i < MOVER_JOBS && breaks_on(CHANGED_RANGE_MOVED); i++)
+		s->mover.jobs[i].is_changed = false;
+}
+
+WRAPS(job_stamp);
+int __wrap_job_stamp(struct volume *v, uint64_t ino)
+{
+	struct inode in;
+
+	return breaks_on(MOVE_UNSTAMPED) ? inode_load_stored(store_view(v->store), ino, &in) :
+					   __real_job_stamp(v, ino);
+}

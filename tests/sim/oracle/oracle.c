@@ -318,6 +318,29 @@ int __wrap_store_recover(struct store *s, uint64_t epoch)
 	return r;
 }
 
+/* Rows hide their part of the new block. */
+static void note_decision(struct store *s, uint64_t ino, uint64_t block, const void *bytes)
+{
+	const struct fs_view view = objects_view(s);
+	const uint64_t off = block * BLOCK_SIZE;
+	uint8_t seen[BLOCK_SIZE];
+	MAP_ROWS(rows);
+	int r;
+
+	memcpy(seen, bytes, sizeof(seen));
+	os_self->is_watched = true;
+	r = objects_run() ? map_list(&view, ino, off, off + BLOCK_SIZE, SIZE_MAX, &rows) : 0;
+	for (size_t i = 0; !r && i < rows.nr; i++) {
+		const struct map_row row = map_row_clip(rows.v[i], off, off + BLOCK_SIZE);
+
+		r = map_read(&view, ino, seen + (row.off - off), row.end - row.off, row.off);
+	}
+	os_self->is_watched = false;
+	if (r < 0)
+		sim_fail(history->sim, "the rows of inode %" PRIu64 " cannot be read", ino);
+	history_decide(history, state_at(store_position(s)), ino, block, seen);
+}
+
 WRAPS(transfer_replace_block);
 int __wrap_transfer_replace_block(struct store *s, uint64_t ino, uint64_t block, const void *bytes, size_t len, uint64_t sum)
 {
@@ -327,7 +350,7 @@ int __wrap_transfer_replace_block(struct store *s, uint64_t ino, uint64_t block,
 	if (is_undecided)
 		durable_note_change(s, ino);
 	if (is_undecided && is_judged(s))
-		history_decide(history, state_at(store_position(s)), ino, block, bytes);
+		note_decision(s, ino, block, bytes);
 	return __real_transfer_replace_block(s, ino, block, bytes, len, sum);
 }
 

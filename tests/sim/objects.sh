@@ -1,0 +1,16 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+#
+# The simulated cluster with objects: nothing may be found, and every path of the data must be taken.
+set -eu
+sim=$CFS_BUILDDIR/tests/sim/cfs-sim
+seeds=${CFS_SIM_SEEDS:-2000}
+{ counts=$(timeout 1200 "$sim" --seeds "1-$((15 + seeds / 20))" --scenario object-ambush 2>&1 >&3); } 3>&1
+echo "$counts"
+if ! grep '^objects:' <<<"$counts" | grep -qv ' 0 '; then
+	echo "some path of the objects was never taken"
+	exit 1
+fi
+timeout 1200 "$sim" --seeds "1-$((1 + seeds / 20))" --scenario snapshots+object-ambush
+timeout 1200 "$sim" --seeds "1-$((1 + seeds / 40))" --scenario objects+upgrade
+timeout 1200 "$sim" --seeds "1-$((1 + seeds / 8))" --scenario objects+crossed

@@ -9,6 +9,7 @@
 
 #include "cfsd/objects/job.h"
 #include "cfsd/volume/data_loss.h"
+#include "cluster/config/config_spread.h"
 #include "cluster/config/junction.h"
 #include "fs/objects/catalog.h"
 
@@ -122,7 +123,7 @@ static void step(struct volume *v, struct sweep *s)
 
 static uint64_t count_destroyed(const struct config *c)
 {
-	return MAX(c->last_fs_id, c->fs[c->nr_fs - 1].id) - c->nr_fs;
+	return config_last_fs_id(c) + c->nr_volumes_made - c->nr_fs;
 }
 
 void sweep_tick(struct volume *v)

@@ -247,7 +247,9 @@ const char *config_fs_copy_state(const struct config *c, const struct config_fs 
 
 bool config_fs_was_destroyed(const struct config *c, uint32_t id)
 {
-	return id && id <= c->last_fs_id && !config_fs_by_id(c, id);
+	const bool is_volume = id > CONFIG_VOLUME_BASE && id - CONFIG_VOLUME_BASE <= c->nr_volumes_made;
+
+	return id && (id <= c->last_fs_id || is_volume) && !config_fs_by_id(c, id);
 }
 
 const char *node_use_name(enum node_use use)
@@ -388,10 +390,14 @@ static void put_token(struct wire_writer *w, const struct config_token *t)
 	wire_put_blob(w, &key);
 }
 
+enum { CLUSTER_AUTO_BALANCE = 1, CLUSTER_HAD_VOLUMES = 2 };
+
 static void put_since_7(struct wire_writer *w, const struct config *c)
 {
 	put_u32(w, c->last_fs_id);
-	put_u8(w, c->auto_balance);
+	put_u8(w, (c->auto_balance ? CLUSTER_AUTO_BALANCE : 0) | (c->nr_volumes_made ? CLUSTER_HAD_VOLUMES : 0));
+	if (c->nr_volumes_made)
+		put_u32(w, c->nr_volumes_made);
 	put_u8(w, c->cluster_quota);
 	for (size_t i = 0; i < c->nr_nodes; i++)
 		put_u8(w, (uint8_t)c->nodes[i].use);
@@ -445,7 +451,8 @@ static void put_optional_parts(struct wire_writer *w, const struct config *c)
  * The first field is the format. 2: tokens with node and key, 4: wishes, 5: pid_bits, 6: ack_copies, 7: placement, shared
  * filesystems. From 7 on it is the cluster's level, and all versions must give the same bytes at one level (voices.h compares
  * their hashes). 8: the addresses of jobs, the services and the settings of balancing follow, up to the last that is in use.
- * 9: so do the declared jobs, and a node's other addresses and rack follow its flags. The byte of ack_copies has more flags.
+ * 9: so do the declared jobs, and a node's other addresses and rack follow its flags.
+ * The bytes of ack_copies and auto_balance have more flags, for spreading.
  */
 int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 {
@@ -661,11 +668,21 @@ static int get_since_6(struct wire_reader *r, struct config *c)
 	return 0;
 }
 
+static int get_cluster_flags(struct wire_reader *r, struct config *c)
+{
+	uint8_t flags;
+
+	if (wire_get_u8(r, &flags) < 0 || flags > (CLUSTER_AUTO_BALANCE | (c->level < CONFIG_SPREAD_LEVEL ? 0 : CLUSTER_HAD_VOLUMES)))
+		return -EBADMSG;
+	c->auto_balance = flags & CLUSTER_AUTO_BALANCE;
+	return flags & CLUSTER_HAD_VOLUMES && (wire_get_u32(r, &c->nr_volumes_made) < 0 || !c->nr_volumes_made) ? -EBADMSG : 0;
+}
+
 static int get_since_7(struct wire_reader *r, struct config *c)
 {
 	uint8_t use;
 
-	if (wire_get_u32(r, &c->last_fs_id) < 0 || get_flag(r, &c->auto_balance) < 0 || get_flag(r, &c->cluster_quota) < 0)
+	if (wire_get_u32(r, &c->last_fs_id) < 0 || get_cluster_flags(r, c) < 0 || get_flag(r, &c->cluster_quota) < 0)
 		return -EBADMSG;
 	for (size_t i = 0; i < c->nr_nodes; i++) {
 		if (wire_get_u8(r, &use) < 0 || use > NODE_GIVEN_UP)

@@ -112,6 +112,8 @@ struct config_fs {
 	uint32_t cold_after_s;	 /* Objects are cold when they have not been read for so long; 0: CONFIG_COLD_AFTER_S. */
 };
 
+/* Data volumes have ids of their own and no tags: file handles and inode32.h need low ids for the other filesystems. */
+#define CONFIG_VOLUME_BASE 1000000000u
 #define CONFIG_RATE_ANY UINT64_MAX
 /* Its parent was destroyed. No filesystem can have this name. */
 #define CONFIG_NO_PARENT "-"
@@ -175,6 +177,7 @@ struct config {
 	struct config_token tokens[CONFIG_TOKENS_MAX];
 	size_t nr_tokens;
 	uint32_t last_fs_id; /* the highest that was given out, unless a filesystem has a higher one; ids are never reused */
+	uint32_t nr_volumes_made; /* Their ids follow CONFIG_VOLUME_BASE. */
 	bool auto_balance;   /* The leader does by itself what balance.h proposes. */
 	bool cluster_quota;  /* A limit for the whole cluster has been set, so servers have to ask for their shares. */
 	bool balancing_is_off; /* of processes (config_balance.h) */

@@ -78,22 +78,16 @@ static int adopt(struct config *c, struct config_fs *orphan, const char *name)
 
 static_assert(CONFIG_FS_MAX <= JUNCTION_TAGS, "each filesystem can have a tag of its own");
 
-/* Low tags have more inode numbers (inode32.h), so data volumes leave them to other filesystems. */
-enum { VOLUME_TAG_MIN = 1000 };
-
 /* The next whose tag is free; 0: there is none. It is also the result of a command, which is an int. */
-static uint32_t next_fs_id(const struct config *c, bool is_data)
+static uint32_t next_fs_id(const struct config *c)
 {
-	uint32_t id = MAX(c->last_fs_id, c->nr_fs ? c->fs[c->nr_fs - 1].id : 0);
+	const uint32_t max = c->nr_volumes_made ? CONFIG_VOLUME_BASE : INT32_MAX;
+	uint32_t id = config_last_fs_id(c);
 	bool taken[JUNCTION_TAGS] = { false };
 
 	for (size_t i = 0; i < c->nr_fs; i++)
-		taken[junction_tag(c->fs[i].id)] = true;
-	if (is_data)
-		memset(taken, true, VOLUME_TAG_MIN);
-	else if (c->nr_fs && c->fs[c->nr_fs - 1].is_data && c->fs[c->nr_fs - 1].id == id && id < INT32_MAX / 2)
-		id = roundup(id, JUNCTION_TAGS);
-	while (c->nr_fs < CONFIG_FS_MAX && id < INT32_MAX && memchr(taken, false, sizeof(taken)))
+		taken[junction_tag(c->fs[i].id)] |= !c->fs[i].is_data;
+	while (c->nr_fs < CONFIG_FS_MAX && id < max)
 		if (!taken[junction_tag(++id)])
 			return id;
 	return 0;
@@ -115,7 +109,7 @@ int apply_add_fs(struct config *c, const char *name, const char *parent, struct 
 		return strcmp(same->parent, parent) ? -EEXIST : (int)same->id;
 	if (!has_parent)
 		return -ENOENT;
-	new->id = next_fs_id(c, false);
+	new->id = next_fs_id(c);
 	if (!new->id)
 		return -ENOSPC;
 	fs = config_add_fs(c, new->id);
@@ -159,15 +153,16 @@ int apply_volume_make(struct config *c, const struct cmd_volume_make *cmd)
 		return -EAGAIN;
 	for (size_t i = 0; !r && i < cmd->members.n; i++)
 		r = add_member(c, &new, cmd->members.v[i]);
-	new.id = config_nr_volumes_left(c) ? next_fs_id(c, true) : 0;
-	if (r < 0 || !new.id)
+	new.id = CONFIG_VOLUME_BASE + c->nr_volumes_made + 1;
+	if (r < 0 || !config_nr_volumes_left(c) || new.id > INT32_MAX || config_last_fs_id(c) > CONFIG_VOLUME_BASE)
 		return r ?: -ENOSPC;
 	new.server = new.in_sync[0] = cmd->members.v[0];
-	snprintf(new.name, sizeof(new.name), CONFIG_VOLUME_PREFIX "%u", new.id);
+	snprintf(new.name, sizeof(new.name), CONFIG_ALL_VOLUMES "-%u", new.id - CONFIG_VOLUME_BASE);
 	fs = config_add_fs(c, new.id);
 	if (!fs)
 		return -ENOMEM;
 	*fs = new;
+	c->nr_volumes_made++;
 	return (int)new.id;
 }
 
@@ -230,7 +225,8 @@ int apply_fs_rename(struct config *c, const struct cmd_fs_rename *cmd)
 
 static void remove_fs(struct config *c, uint32_t id)
 {
-	c->last_fs_id = MAX(c->last_fs_id, id);
+	if (!c->nr_volumes_made || id <= CONFIG_VOLUME_BASE)
+		c->last_fs_id = MAX(c->last_fs_id, id);
 	BY_ID_REMOVE(c->fs, c->nr_fs, id);
 	BY_ID_REMOVE(c->shared, c->nr_shared, id);
 }

@@ -14,6 +14,15 @@ const struct config_fs *config_visible_fs(const struct config *c, const char *na
 	return NULL;
 }
 
+uint32_t config_last_fs_id(const struct config *c)
+{
+	size_t nr = c->nr_fs;
+
+	while (nr && c->fs[nr - 1].is_data && c->fs[nr - 1].id > CONFIG_VOLUME_BASE)
+		nr--;
+	return MAX(c->last_fs_id, nr ? c->fs[nr - 1].id : 0);
+}
+
 size_t config_nr_volumes(const struct config *c, unsigned copies)
 {
 	size_t nr = 0;

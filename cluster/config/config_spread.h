@@ -8,8 +8,8 @@
 
 #include "cluster/config/config.h"
 
-/* The volume's id follows. No other filesystem's name begins with a dot. */
-#define CONFIG_VOLUME_PREFIX ".data-"
+/* Names all data volumes; "-NUMBER" behind it names one. No other name begins with a dot. */
+#define CONFIG_ALL_VOLUMES ".data"
 
 enum {
 	CONFIG_VOLUMES_MAX = 2048,
@@ -18,6 +18,8 @@ enum {
 
 /* As config_fs_by_name(), but NULL for a data volume. */
 const struct config_fs *config_visible_fs(const struct config *c, const char *name);
+/* The highest id that was given out, apart from those that follow CONFIG_VOLUME_BASE. */
+uint32_t config_last_fs_id(const struct config *c);
 /* The size of the pool of COPIES; with 0, of all pools. */
 size_t config_nr_volumes(const struct config *c, unsigned copies);
 size_t config_nr_volumes_left(const struct config *c);

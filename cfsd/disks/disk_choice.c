@@ -66,3 +66,22 @@ uint32_t disk_choose_emptier(const struct disk_space disks[DISKS_MAX], uint32_t 
 	}
 	return best;
 }
+
+uint32_t disk_choose_for_volume(const struct disk_space disks[DISKS_MAX], uint32_t from, uint64_t bytes)
+{
+	const bool is_new = from == DISK_NONE;
+	/* The half keeps two disks that differ by one volume from passing it back and forth. */
+	const double weight = is_new ? 1 : 1.5;
+	double most = is_new ? 0 : (double)disks[from].free / MAX(1, disks[from].nr_volumes);
+	uint32_t best = DISK_NONE;
+
+	for (uint32_t i = 0; i < DISKS_MAX; i++) {
+		const double room = (double)(disks[i].free - bytes) / (disks[i].nr_volumes + weight);
+
+		if (i != from && fits(&disks[i], bytes) && room > most) {
+			most = room;
+			best = i;
+		}
+	}
+	return best;
+}

@@ -9,6 +9,7 @@ struct disk_space {
 	uint64_t size, free;
 	unsigned nr_replicas;
 	bool takes_replicas;
+	unsigned nr_volumes; /* the replicas of data volumes among them */
 };
 
 /* What a move leaves free on a disk of SIZE: more than the stores there keep in reserve. */
@@ -18,5 +19,10 @@ uint32_t disk_choose(const struct disk_space disks[DISKS_MAX], uint64_t bytes);
 /* Where a replica should go because disk FROM is much fuller; DISK_NONE: it stays. */
 uint32_t disk_choose_emptier(const struct disk_space disks[DISKS_MAX], uint32_t from,
 			     uint64_t bytes);
+/*
+ * For a data volume, which grows until its disk is full: the disk with the most free space for each
+ * volume. FROM is its present disk, or DISK_NONE. The result is DISK_NONE unless one is clearly better.
+ */
+uint32_t disk_choose_for_volume(const struct disk_space disks[DISKS_MAX], uint32_t from, uint64_t bytes);
 
 #endif

@@ -12,6 +12,7 @@
 #include "cfsd/disks/disks_internal.h"
 #include "cfsd/disks/replica_copy.h"
 #include "cfsd/store/store.h"
+#include "cluster/config/config.h"
 #include "common/cleanup.h"
 #include "common/fault.h"
 #include "common/file.h"
@@ -241,8 +242,12 @@ static uint32_t choose_target(struct disks *ds, const struct disk_space space[DI
 		allowed[i].takes_replicas &= !(p->old_disks & DISK_BIT(i));
 	}
 	bytes = MAX(p->bytes, s->needed_bytes);
-	to = is_retired ? disk_choose(allowed, bytes) :
-			  disk_choose_emptier(allowed, p->disk, bytes);
+	if (p->fs > CONFIG_VOLUME_BASE)
+		to = disk_choose_for_volume(allowed, is_retired ? DISK_NONE : p->disk, bytes);
+	else if (is_retired)
+		to = disk_choose(allowed, bytes);
+	else
+		to = disk_choose_emptier(allowed, p->disk, bytes);
 	s->needs_other_node = is_retired && !s->move_error &&
 			      disk_choose(space, bytes) == DISK_NONE;
 	return s->is_ready && !s->move_error ? to : DISK_NONE;

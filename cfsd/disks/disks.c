@@ -7,6 +7,7 @@
 #include <uv.h>
 
 #include "cfsd/disks/disks_internal.h"
+#include "cluster/config/config.h"
 #include "common/by_id.h"
 #include "common/cleanup.h"
 #include "common/log.h"
@@ -159,6 +160,7 @@ void disks_get_space(struct disks *ds, uint64_t excluded, struct disk_space ret_
 		if (p->disk == DISK_NONE)
 			continue;
 		ret_space[p->disk].nr_replicas++;
+		ret_space[p->disk].nr_volumes += p->fs > CONFIG_VOLUME_BASE;
 		if (disks_state(ds, p->fs)->is_rebuilding)
 			ret_space[p->disk].free -= MIN(ret_space[p->disk].free, p->bytes);
 	}
@@ -226,13 +228,13 @@ static uint32_t search(struct disks *ds, uint32_t fs)
 }
 
 /* A replica on a full disk reports that, and begins when there is space. */
-static uint32_t choose_for_new(struct disks *ds, uint64_t excluded)
+static uint32_t choose_for_new(struct disks *ds, uint32_t fs, uint64_t excluded)
 {
 	struct disk_space space[DISKS_MAX];
 	uint32_t disk;
 
 	disks_get_space(ds, excluded, space);
-	disk = disk_choose(space, 0);
+	disk = fs > CONFIG_VOLUME_BASE ? disk_choose_for_volume(space, DISK_NONE, 0) : disk_choose(space, 0);
 	for (uint32_t i = 0; disk == DISK_NONE && i < DISKS_MAX; i++)
 		if (space[i].takes_replicas)
 			disk = i;
@@ -251,7 +253,7 @@ static int find_or_choose(struct disks *ds, uint32_t fs)
 	place = place_or_none(ds, fs);
 	if (found == DISK_NONE && place.disk != DISK_NONE)
 		return 0;
-	place.disk = found != DISK_NONE ? found : choose_for_new(ds, place.old_disks);
+	place.disk = found != DISK_NONE ? found : choose_for_new(ds, fs, place.old_disks);
 	if (place.disk == DISK_NONE)
 		return -ENODEV;
 	place.old_disks &= ~DISK_BIT(place.disk);

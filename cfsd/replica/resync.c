@@ -43,6 +43,7 @@
 #include "cfsd/replica/resync_prepare.h"
 #include "cfsd/replica/resync_spool.h"
 #include "cfsd/replica/verify.h"
+#include "cluster/config/config_spread.h"
 #include "common/array.h"
 #include "common/cleanup.h"
 #include "common/log.h"
@@ -205,7 +206,8 @@ static void fail_verifying(struct resync *rs, int err)
 static void count_bytes(struct resync *rs, size_t len)
 {
 	const struct config_fs *fs = repl_config(rs->v->repl);
-	uint64_t rate = fs->rate ? fs->rate : fs->nr_in_sync > 1 ? RATE_DEFAULT : CONFIG_RATE_ANY;
+	const bool is_urgent = fs->nr_in_sync <= 1 && !(fs->is_data && fs->copies == 1);
+	uint64_t rate = config_fs_rate(rs->v->svc->config, fs) ?: is_urgent ? CONFIG_RATE_ANY : RATE_DEFAULT;
 
 	rs->due_us = pace_next_us(rs->due_us, volume_now_ms(rs->v), len, rate);
 }

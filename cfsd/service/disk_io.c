@@ -13,6 +13,7 @@
 #include "cfsd/volume/data_loss.h"
 #include "cfsd/volume/handover.h"
 #include "cluster/config/config_rebuild.h"
+#include "cluster/config/config_spread.h"
 #include "common/cleanup.h"
 
 enum { HAND_OVER_MS = 2000 };
@@ -83,7 +84,7 @@ static struct replica_news news_of(struct file_service *svc, const struct config
 		.is_closed = !v && !disk_io_is_closing(svc, fs->id),
 		.is_replaceable = is_replaceable(svc, fs),
 		.rebuild_after_ms = config_rebuild_after_s(svc->config) * UINT64_C(1000),
-		.rate = fs->rate,
+		.rate = config_fs_rate(svc->config, fs),
 	};
 
 	if (is_ready(v, fs)) {

@@ -186,6 +186,7 @@ struct lease_event {
 	/* LEASE_TICK: has the leader a connection that it dialled to NODE? NULL: to every node. */
 	bool (*reaches)(void *ctx, uint32_t node);
 	void *ctx;
+	const struct usages *usages; /* LEASE_TICK: balance.h; may be NULL */
 };
 
 #define LEASE_PROPOSALS_MAX 32

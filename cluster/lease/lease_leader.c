@@ -11,6 +11,7 @@
 #include "cluster/config/config_rebuild.h"
 #include "cluster/config/config_service.h"
 #include "cluster/config/tree_shape.h"
+#include "cluster/lease/balance.h"
 #include "cluster/lease/lease_choice.h"
 #include "cluster/lease/liveness.h"
 #include "cluster/lease/placement.h"
@@ -291,6 +292,7 @@ struct moment {
 	const struct lease_leader *l;
 	uint64_t now;
 	uint32_t rebuild_after_s;
+	const struct usages *usages;
 };
 
 static bool looks_up(const void *ctx, const struct config_node *n)
@@ -334,6 +336,16 @@ static bool looks_damaged(const void *ctx, const struct config_fs *fs)
 			return true;
 	}
 	return false;
+}
+
+static int64_t room_for(const void *ctx, const struct config_fs *fs, const struct config_node *n, unsigned nr)
+{
+	const struct usages *all = ((const struct moment *)ctx)->usages;
+	const struct wire_usage *u = usages_find(all, fs->id, fs->server);
+
+	if (!u)
+		return -1;
+	return usages_has_room(all, n, u->bytes * nr) ? (int64_t)usages_free(all, n->id) : 0;
 }
 
 static bool propose_step(const struct config_fs *fs, struct placement_step step, struct lease_actions *out)
@@ -605,7 +617,7 @@ static void choose_successor(struct lease_leader *l, const struct lease_event *e
 
 static void tick(struct lease_leader *l, const struct lease_event *ev, const struct config *c, struct lease_actions *out)
 {
-	struct moment m = { l, ev->now_ms, config_rebuild_after_s(c) };
+	struct moment m = { l, ev->now_ms, config_rebuild_after_s(c), ev->usages };
 	PLACEMENT_SCOPE(p);
 	bool known = placement_init(&p, c, looks_up, looks_whole, &m) == 0;
 	struct wire_writer states;
@@ -614,6 +626,7 @@ static void tick(struct lease_leader *l, const struct lease_event *ev, const str
 	liveness_update(l, c, ev->now_ms);
 	p.is_lost = m.rebuild_after_s == CONFIG_REBUILD_NEVER ? NULL : looks_lost;
 	p.may_be_damaged = looks_damaged;
+	p.room = ev->usages ? room_for : NULL;
 	/* A tick has room for few proposals, and users wait for these. */
 	for (size_t i = 0; i < c->nr_fs; i++)
 		take_over(l, c, &c->fs[i], ev->now_ms, out);

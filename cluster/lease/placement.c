@@ -109,6 +109,12 @@ static uint32_t lost_member(const struct placement *p, const struct config_fs *f
 	return 0;
 }
 
+/* By their number alone, the smallest nodes would get all replicas of data volumes, since they have the fewest. */
+static uint32_t crowding(uint32_t copies, int64_t room)
+{
+	return room < 0 ? copies : UINT32_MAX - (uint32_t)MIN((room >> 20) / (copies + 1), UINT32_MAX);
+}
+
 /* The node with room and the fewest copies. A full one is better than too few copies, but is no REPLACEMENT. */
 static uint32_t pick_newcomer(const struct placement *p, const struct config_fs *fs, bool replacement)
 {
@@ -118,11 +124,14 @@ static uint32_t pick_newcomer(const struct placement *p, const struct config_fs 
 
 	for (size_t i = 0; i < p->c->nr_nodes; i++) {
 		const struct config_node *n = &p->c->nodes[i];
-		uint64_t cost = (uint64_t)n->disk_full << 40 | (uint64_t)config_rack_mates(p->c, fs, n->id, lost) << 32 | p->nodes[i].copies;
+		const int64_t room = fs->is_data && p->room ? p->room(p->ctx, fs, n, p->nodes[i].making + 1) : -1;
+		const bool is_full = n->disk_full || !room;
+		uint64_t cost = (uint64_t)is_full << 40 | (uint64_t)config_rack_mates(p->c, fs, n->id, lost) << 32 |
+				crowding(p->nodes[i].copies, room);
 
 		if (cost >= least || n->use != NODE_STORES || config_fs_is_member(fs, n->id) || !p->is_up(p->ctx, n))
 			continue;
-		if (replacement && (n->disk_full || p->nodes[i].making >= PLACEMENT_MAKING_MAX))
+		if (replacement && (is_full || p->nodes[i].making >= PLACEMENT_MAKING_MAX))
 			continue;
 		best = n;
 		least = cost;

@@ -31,6 +31,8 @@ struct placement {
 	size_t nr_stores;
 	bool (*is_lost)(const void *ctx, uint32_t node); /* down for too long; NULL if copies are not rebuilt */
 	bool (*may_be_damaged)(const void *ctx, const struct config_fs *fs); /* NULL: none is */
+	/* The free bytes of N if NR more replicas like that of FS fit there, else 0; negative or NULL: unknown. */
+	int64_t (*room)(const void *ctx, const struct config_fs *fs, const struct config_node *n, unsigned nr);
 	struct placement_node {
 		uint32_t copies, making, served;
 	} *nodes; /* in the order of the configuration's */

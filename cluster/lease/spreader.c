@@ -14,7 +14,8 @@ struct round {
 	const struct placement *placement;
 	uint64_t now_ms;
 	uint64_t max_bytes; /* of a replica that may move now */
-	bool is_uneven;
+	bool may_hand_over;
+	bool is_uneven, is_served_unevenly;
 	struct spreader_order *order;
 };
 
@@ -111,6 +112,18 @@ static bool plan_racks(struct round *r)
 
 /* ---- pools ---- */
 
+/* A wish for a primary that has died would keep its replica for ever. */
+static bool plan_cancellation(struct round *r)
+{
+	for (const struct config_fs *fs = r->c->fs; fs < r->c->fs + r->c->nr_fs; fs++) {
+		if (fs->is_data && fs->want && !config_fs_in_sync(fs, fs->want)) {
+			*r->order = (struct spreader_order){ CMD_fs_want, .cmd.want = { fs->id, fs->epoch } };
+			return true;
+		}
+	}
+	return false;
+}
+
 static bool plan_retirement(struct round *r, unsigned copies)
 {
 	for (const struct config_fs *fs = r->c->fs; fs < r->c->fs + r->c->nr_fs; fs++) {
@@ -150,6 +163,9 @@ static bool plan_pool(struct round *r, unsigned copies)
 	}
 	if (!data_pool_plan_primary(&p, &m))
 		return false;
+	r->is_served_unevenly = true;
+	if (!r->may_hand_over)
+		return false;
 	*r->order = (struct spreader_order){
 		CMD_fs_want, .cmd.want = { m.fs, config_fs_by_id(r->c, m.fs)->epoch, m.to }
 	};
@@ -187,17 +203,20 @@ bool spreader_step(struct spreader *s, const struct config *c, const struct usag
 	struct round r = { c, all, &placement, now_ms, SPREADER_CHEAP_BYTES, .order = ret_order };
 
 	if (!s->last_ms || now_ms > s->last_ms + GAP_MS)
-		s->since_ms = s->even_ms = now_ms;
+		s->since_ms = s->even_ms = s->served_evenly_ms = now_ms;
 	s->last_ms = now_ms;
 	for (size_t i = 0; i < c->nr_fs; i++)
 		if (c->fs[i].spread == SPREAD_ON)
 			s->used_ms[c->fs[i].copies] = now_ms;
+	r.may_hand_over = now_ms >= s->served_evenly_ms + SPREADER_HANDOVER_MS;
 	if (now_ms >= s->even_ms + SPREADER_STEADY_MS)
 		r.max_bytes = UINT64_MAX;
 	if (now_ms >= s->since_ms + SPREADER_WARM_MS && all->nr &&
 	    placement_init(&placement, c, NULL, NULL, NULL) == 0 &&
-	    (plan_begin(&r) || plan_racks(&r) || plan_pools(s, &r)))
+	    (plan_begin(&r) || plan_cancellation(&r) || plan_racks(&r) || plan_pools(s, &r)))
 		return true;
+	if (!r.is_served_unevenly)
+		s->served_evenly_ms = now_ms;
 	if (!r.is_uneven)
 		s->even_ms = now_ms;
 	return false;

@@ -14,6 +14,8 @@ enum {
 	/* A replica larger than this moves only when moves have been due for so long. */
 	SPREADER_CHEAP_BYTES = 1 << 20,
 	SPREADER_STEADY_MS = 30000,
+	/* A node that hands its volumes over in order to stop must not get them back. */
+	SPREADER_HANDOVER_MS = 3000,
 	SPREADER_RETIRE_MS =
 		600000, /* A pool that is unused for so long loses its empty volumes. */
 };
@@ -22,6 +24,7 @@ enum {
 struct spreader {
 	uint64_t since_ms, last_ms; /* it has been asked without a break */
 	uint64_t even_ms; /* when no move was due or under way */
+	uint64_t served_evenly_ms;
 	uint64_t used_ms[CONFIG_MEMBERS_MAX + 1]; /* of each pool */
 };
 

@@ -431,7 +431,7 @@ static void lead_tick(struct cluster *cl, uint64_t now)
 	uint32_t voters[RAFT_CORE_SERVERS_MAX];
 	struct lease_actions out;
 	struct lease_event ev = { .type = LEASE_TICK, .now_ms = now, .voters = voters,
-				  .reaches = reaches, .ctx = cl };
+				  .reaches = reaches, .ctx = cl, .usages = &cl->spread_usages };
 
 	tell_ahead(cl, now);
 	ev.nr_voters = raft_core_voters(cl->core, true, voters);

@@ -220,6 +220,7 @@ struct cluster {
 	size_t nr_usages;
 	struct balancer balancer;
 	struct spreader spreader;
+	struct usages spread_usages; /* as the spreader saw them last */
 	bool spreader_waits, spreader_is_due; /* its order is on the way; has been applied */
 
 	struct config_feed feed;     /* for those who ask this node */

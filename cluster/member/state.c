@@ -43,6 +43,7 @@ static void usage_free(struct cluster *cl)
 	for (size_t i = 0; i < cl->nr_usages; i++)
 		wire_writer_release(&cl->usages[i].rows);
 	free(cl->usages);
+	free(cl->spread_usages.v);
 	for (size_t i = 0; i < cl->nr_loads; i++)
 		free(cl->loads[i].bytes);
 	free(cl->loads);

@@ -147,16 +147,14 @@ static void propose_order_of_spreader(struct cluster *cl, const struct spreader_
 static void spread(struct cluster *cl, uint64_t now)
 {
 	struct spreader_order order;
-	struct usages all = { 0 };
 
 	cl->spreader_is_due = false;
 	if (!cl->lease_leader.leading || cl->lease_leader.ahead.node || cl->spreader_waits || cl->leaving)
 		return;
-	if (spreader_is_needed(cl->applied))
-		all = unpack_all(cl);
-	if (spreader_step(&cl->spreader, cl->applied, &all, now, &order))
+	free(cl->spread_usages.v);
+	cl->spread_usages = spreader_is_needed(cl->applied) ? unpack_all(cl) : (struct usages){ 0 };
+	if (spreader_step(&cl->spreader, cl->applied, &cl->spread_usages, now, &order))
 		propose_order_of_spreader(cl, &order);
-	free(all.v);
 }
 
 /* ---- every node ---- */

@@ -17,6 +17,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "cluster/config/config_spread.h"
 #include "cluster/local/barrier.h"
 #include "cluster/config/junction.h"
 #include "cluster/identity/state_dir.h"
@@ -113,7 +114,7 @@ static const char *check_source(const struct program *p, char *text, size_t len)
 /* A message, or NULL. */
 static const char *find_fs(struct program *p, char *text, size_t len)
 {
-	const struct config_fs *fs = config_fs_by_name(p->config, p->options.fs);
+	const struct config_fs *fs = config_visible_fs(p->config, p->options.fs);
 
 	p->alone = fs ? fs->id : 0;
 	if (config_shared_by_fs(p->config, p->alone)) {

@@ -67,7 +67,8 @@ uint32_t disk_choose_emptier(const struct disk_space disks[DISKS_MAX], uint32_t 
 	return best;
 }
 
-uint32_t disk_choose_for_volume(const struct disk_space disks[DISKS_MAX], uint32_t from, uint64_t bytes)
+uint32_t disk_choose_for_volume(const struct disk_space disks[DISKS_MAX], uint32_t from,
+				uint64_t bytes)
 {
 	const bool is_new = from == DISK_NONE;
 	/* The half keeps two disks that differ by one volume from passing it back and forth. */
@@ -76,7 +77,8 @@ uint32_t disk_choose_for_volume(const struct disk_space disks[DISKS_MAX], uint32
 	uint32_t best = DISK_NONE;
 
 	for (uint32_t i = 0; i < DISKS_MAX; i++) {
-		const double room = (double)(disks[i].free - bytes) / (disks[i].nr_volumes + weight);
+		const double room = (double)(disks[i].free - bytes) /
+				    (disks[i].nr_volumes + weight);
 
 		if (i != from && fits(&disks[i], bytes) && room > most) {
 			most = room;

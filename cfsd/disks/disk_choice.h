@@ -21,8 +21,10 @@ uint32_t disk_choose_emptier(const struct disk_space disks[DISKS_MAX], uint32_t 
 			     uint64_t bytes);
 /*
  * For a data volume, which grows until its disk is full: the disk with the most free space for each
- * volume. FROM is its present disk, or DISK_NONE. The result is DISK_NONE unless one is clearly better.
+ * volume. FROM is its present disk, or DISK_NONE. The result is DISK_NONE unless one is clearly
+ * better.
  */
-uint32_t disk_choose_for_volume(const struct disk_space disks[DISKS_MAX], uint32_t from, uint64_t bytes);
+uint32_t disk_choose_for_volume(const struct disk_space disks[DISKS_MAX], uint32_t from,
+				uint64_t bytes);
 
 #endif

@@ -234,7 +234,8 @@ static uint32_t choose_for_new(struct disks *ds, uint32_t fs, uint64_t excluded)
 	uint32_t disk;
 
 	disks_get_space(ds, excluded, space);
-	disk = fs > CONFIG_VOLUME_BASE ? disk_choose_for_volume(space, DISK_NONE, 0) : disk_choose(space, 0);
+	disk = fs > CONFIG_VOLUME_BASE ? disk_choose_for_volume(space, DISK_NONE, 0) :
+					 disk_choose(space, 0);
 	for (uint32_t i = 0; disk == DISK_NONE && i < DISKS_MAX; i++)
 		if (space[i].takes_replicas)
 			disk = i;

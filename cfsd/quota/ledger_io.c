@@ -126,7 +126,7 @@ static void begin_round(struct dealing *d)
 		return;
 	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++) {
 		/* Somebody else's filesystem has no server here, and counts for no limit. */
-		if (config_shared_by_fs(c, fs->id))
+		if (config_shared_by_fs(c, fs->id) || fs->is_data)
 			continue;
 		if (d->a->probed ? d->a->probed == fs->id : all || pool_has_share(d->pool, fs->id))
 			recall(d, fs->id, all);

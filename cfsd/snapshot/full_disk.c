@@ -122,7 +122,7 @@ static void begin_search(struct volume *v)
 
 	*search_of(v) = (struct space_search){ 0 };
 	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++)
-		if (fs->id != v->fs && config_fs_is_member(fs, node))
+		if (fs->id != v->fs && !fs->is_data && config_fs_is_member(fs, node))
 			ask(v, fs->id, SNAPSHOT_LIST, (struct errand){ .done = on_table });
 }
 

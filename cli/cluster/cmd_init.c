@@ -11,6 +11,7 @@
 #include "cli/lib/mount_point.h"
 #include "cli/lib/node.h"
 #include "cli/lib/quantity.h"
+#include "cli/lib/spread_mode.h"
 #include "cluster/config/address.h"
 #include "cluster/local/cpid.h"
 #include "cluster/local/pid_max.h"
@@ -69,7 +70,7 @@ int new_node_init(const struct new_node *a, struct node_identity *ret_id)
 
 	if (cli_check_disks(a->verb) < 0)
 		return 1;
-	if (cli_identity(a->verb, a->name, a->address, &id) < 0)
+	if (cli_identity(a->verb, a->name, a->address, &id) < 0 || !spread_mode_default(a->verb, &id.spread))
 		return EXIT_USAGE;
 	if (!config_node_name_is_good(cluster)) {
 		print_error("cfs %s: %s cannot be the name of a cluster: choose a --cluster in UTF-8 that "

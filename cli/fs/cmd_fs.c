@@ -11,6 +11,7 @@
 #include "cli/fs/fs.h"
 #include "cli/lib/quantity.h"
 #include "cli/lib/published.h"
+#include "cli/lib/spread_mode.h"
 #include "common/cleanup.h"
 #include "common/input.h"
 
@@ -37,6 +38,8 @@ static void check_type(const struct fs_args *a, const struct argp_state *state)
 		argp_error(state, "an external filesystem needs a source: --source TYPE:WHAT, such as nfs:server:/export");
 	if (is_shared && (a->copies || a->on || a->server))
 		argp_error(state, "an external filesystem has no replicas and no server in CFS: leave out --copies, --on and --server");
+	if (is_shared && a->spread)
+		argp_error(state, "an external filesystem cannot spread: leave out --spread");
 	if (!is_shared && (a->share.source || *a->share.options || *a->share.before || *a->share.after))
 		argp_error(state, "--source, --options, --before and --after are for --type shared");
 }
@@ -47,6 +50,8 @@ static void check_create(struct fs_args *a, const struct argp_state *state)
 		argp_error(state, "create needs a name and a path: create NAME --at /cluster/PATH");
 	if (a->nr_words > 1)
 		usage_error(state, "unexpected argument %s: create takes one name, and cfs fs set changes settings afterwards", a->words[1]);
+	if (a->spread && !spread_mode_parse(a->spread, &(uint64_t){ 0 }))
+		usage_error(state, "%s is not a valid --spread: use on, off or auto", a->spread);
 	check_type(a, state);
 }
 
@@ -107,6 +112,7 @@ static const struct verb {
 	int (*run)(struct cli_node *n, const struct fs_args *a);
 } verbs[] = {
 	{ "list", 0, 0, NULL, fs_list },
+	{ "volumes", 0, 0, NULL, fs_volumes },
 	{ "show", 1, 1, NULL, fs_show },
 	{ "create", 0, UINT_MAX, check_create, fs_create },
 	{ "rename", 2, 2, NULL, fs_rename },
@@ -211,11 +217,12 @@ int cmd_fs(int argc, char **argv)
 	_cleanup_free_ char **list = calloc((size_t)argc, sizeof(*list));
 	struct words w = { .a = { .words = list, .type = "cfs", .share = { .options = "", .before = "", .after = "" } } };
 	const struct cli_option options[] = {
-		{ "json", 'j', NULL, 0, "list, show, balance, policy, rebuild-after: as JSON", .flag = &w.a.json },
+		{ "json", 'j', NULL, 0, "list, show, volumes, balance, policy, rebuild-after: as JSON", .flag = &w.a.json },
 		{ "at", 'a', "PATH", 0, "create: where the filesystem appears, a new name below /cluster", .text = &w.a.at },
 		{ "copies", 'k', "N", 0, "create: the number of replicas, 1 to 8 (default: 3, or one on each node of --on)", 0 },
 		{ "on", 'o', "NODE,...", 0, "create: the nodes that get replicas (default: the nodes that have the fewest)", 0 },
 		{ "server", 'n', "NODE", 0, "create: the node that serves the filesystem (default: the node that serves the fewest)", .text = &w.a.server },
+		{ "spread", 'p', "MODE", 0, "create: whether large files spread over all disks: on, off or auto (default)", .text = &w.a.spread },
 		{ "type", 't', "TYPE", 0, "create: cfs (default), or shared: an external filesystem, which every node mounts", .text = &w.a.type },
 		{ "source", 'S', "TYPE:WHAT", 0, "create, shared: what to mount, as nfs:server:/export", .text = &w.a.share.source },
 		{ "options", 'O', "LIST", 0, "create, shared: options of mount(8), without passwords", .text = &w.a.share.options },
@@ -238,6 +245,7 @@ int cmd_fs(int argc, char **argv)
 	cli_parse(argc, argv, options, parse,
 		  "Creates and destroys the filesystems of the cluster, and chooses their replicas "
 		  "and servers while they are in use.\v"
+		  "SETTING is ack=copies|node, copies=N, rate=SIZE, spread=on|off|auto or spread-after=TIME.\n"
 		  "A command that copies or moves shows its progress. The work continues if the "
 		  "command is interrupted. To empty a node, use cfs drain.",
 		  &w);

@@ -4,12 +4,14 @@
 #include <string.h>
 
 #include "cli/fs/fs.h"
+#include "cli/fs/fs_spread.h"
 #include "cli/fs/scrub_report.h"
 #include "cli/fs/scrub_wait.h"
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
 #include "cli/lib/quantity.h"
 #include "cli/lib/units.h"
+#include "cluster/config/config_spread.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/input.h"
@@ -92,6 +94,8 @@ static bool check_names(const struct config *c, const struct options *o)
 	for (size_t i = 0; i < o->nr_names; i++) {
 		const struct config_fs *fs = config_fs_by_name(c, o->names[i]);
 
+		if (!strcmp(o->names[i], CONFIG_ALL_VOLUMES))
+			continue;
 		if (!fs)
 			print_error("cfs scrub: there is no filesystem %s; cfs fs list shows the "
 				    "names\n",
@@ -105,6 +109,19 @@ static bool check_names(const struct config *c, const struct options *o)
 			return false;
 	}
 	return true;
+}
+
+/* As fs_spread_pools(). A filesystem's interval is its own, since others share its data volumes. */
+static unsigned chosen_pools(const struct cli_node *n, const struct options *o)
+{
+	unsigned pools = 0;
+
+	for (size_t i = 0; i < o->nr_names; i++)
+		if (!strcmp(o->names[i], CONFIG_ALL_VOLUMES))
+			pools = UINT_MAX;
+		else if (o->mode != OPT_EVERY)
+			pools |= fs_spread_pools(n, config_fs_by_name(n->config, o->names[i]));
+	return pools;
 }
 
 static bool is_chosen(const struct config *c, const struct config_fs *fs, const struct options *o)
@@ -162,6 +179,8 @@ static void confirm(const struct integrity *it, bool was_running, const struct o
 
 static void give_orders(struct scrubs *s, const struct options *o, bool *was_running)
 {
+	size_t nr_volumes = 0;
+
 	for (size_t i = 0; i < s->nr; i++) {
 		was_running[i] = s->list[i].running.started_s;
 		if (!*s->watches[i].failure)
@@ -169,18 +188,52 @@ static void give_orders(struct scrubs *s, const struct options *o, bool *was_run
 	}
 	scrubs_ask(s, ORDER_PATIENCE_S);
 	for (size_t i = 0; i < s->nr && !o->json; i++)
-		if (!*s->watches[i].failure)
+		if (!*s->watches[i].failure && (!s->list[i].is_data || !nr_volumes++))
 			confirm(&s->list[i], was_running[i], o);
+	if (nr_volumes > 1)
+		printf("%zu more of the data volumes got the same order\n", nr_volumes - 1);
 	fflush(stdout);
 }
 
 /* ---- the report ---- */
 
+/* Such data volumes are only counted. */
+static bool is_unremarkable(const struct integrity *it)
+{
+	return it->is_data && scrub_result_of(it) <= SCRUB_RESULT_NONE &&
+	       !it->last.blocks_repaired && !it->last.blocks_uncertain &&
+	       !it->running.blocks_uncertain;
+}
+
+static void print_unremarkable(const struct scrubs *s)
+{
+	size_t nr = 0, nr_clean = 0, nr_running = 0;
+	char size[UNITS_LEN];
+	uint64_t bytes = 0;
+
+	for (size_t i = 0; i < s->nr; i++) {
+		if (*s->watches[i].failure || !is_unremarkable(&s->list[i]))
+			continue;
+		nr++;
+		nr_clean += scrub_result_of(&s->list[i]) == SCRUB_RESULT_CLEAN;
+		nr_running += s->list[i].running.started_s != 0;
+		bytes += s->list[i].last.bytes;
+	}
+	if (!nr)
+		return;
+	printf("\ndata volumes: %zu without damage (%s read)", nr_clean, units_size(bytes, size));
+	if (nr > nr_clean)
+		printf("; %zu not scrubbed yet", nr - nr_clean);
+	if (nr_running)
+		printf("; %zu being scrubbed", nr_running);
+	putchar('\n');
+}
+
 /* Returns the exit status. */
 static int report(const struct scrubs *s, const struct options *o, struct scrub_paths *paths)
 {
 	const bool judges = !o->mode || o->mode == OPT_STATUS;
-	json_t *rows = json_array();
+	json_auto_t *rows = json_array(), *volumes = json_array();
 	int status = 0;
 
 	for (size_t i = 0; i < s->nr; i++) {
@@ -188,16 +241,16 @@ static int report(const struct scrubs *s, const struct options *o, struct scrub_
 		const char *failure = s->watches[i].failure;
 		json_t *row;
 
-		if (judges && !*failure)
+		if (judges && !*failure && !it->is_data)
 			scrub_paths_find(paths, it);
 		else
 			scrub_paths_init(paths, it);
 		row = scrub_report_json(it, paths);
 		json_object_set_new(row, "error", *failure ? json_string(failure) : json_null());
-		json_array_append_new(rows, row);
+		json_array_append_new(it->is_data ? volumes : rows, row);
 		if (*failure) {
 			print_error("cfs scrub: %s: %s\n", it->name, failure);
-		} else if (judges && !o->json) {
+		} else if (judges && !o->json && !is_unremarkable(it)) {
 			fputs(i || !o->mode ? "\n" : "", stdout);
 			scrub_report_print(stdout, it, paths);
 			fflush(stdout);
@@ -205,8 +258,10 @@ static int report(const struct scrubs *s, const struct options *o, struct scrub_
 		status |= *failure || (judges && scrub_result_of(it) != SCRUB_RESULT_CLEAN);
 	}
 	if (o->json)
-		cli_print_json(json_pack("{s:O}", "filesystems", rows));
-	json_decref(rows);
+		cli_print_json(
+			json_pack("{s:O, s:O}", "filesystems", rows, "data_volumes", volumes));
+	else if (judges)
+		print_unremarkable(s);
 	return status;
 }
 
@@ -217,6 +272,7 @@ static int run(struct cli_node *n, const struct options *o)
 	_cleanup_free_ struct scrub_watch *watches = calloc(c->nr_fs, sizeof(*watches));
 	_cleanup_free_ bool *was_running = calloc(c->nr_fs, sizeof(*was_running));
 	_cleanup_free_ struct scrub_paths *paths = malloc(sizeof(*paths));
+	const unsigned pools = chosen_pools(n, o);
 	struct scrubs s = { n, 0, list, watches };
 
 	if (!list || !watches || !was_running || !paths) {
@@ -224,7 +280,8 @@ static int run(struct cli_node *n, const struct options *o)
 		return 1;
 	}
 	for (size_t i = 0; i < c->nr_fs; i++)
-		if (is_chosen(c, &c->fs[i], o))
+		if (is_chosen(c, &c->fs[i], o) ||
+		    (c->fs[i].is_data && pools >> c->fs[i].copies & 1))
 			list[s.nr++].fs = c->fs[i].id;
 	scrubs_ask(&s, o->mode == OPT_STATUS ? STATUS_PATIENCE_S : ORDER_PATIENCE_S);
 	if (!o->mode)

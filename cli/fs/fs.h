@@ -15,7 +15,7 @@ struct fs_args {
 	char **words; /* behind the verb */
 	unsigned nr_words;
 	const char *at, *server, *on;
-	const char *type;
+	const char *type, *spread;
 	struct cmd_fs_share share; /* its texts; source is NULL unless it is a shared one */
 	unsigned copies; /* 0: not given */
 	bool json, cancel, force, yes, no_wait, apply, undo;
@@ -30,6 +30,8 @@ struct msg_fs_stat_rep *fs_ask_stat(const struct cli_node *n, uint32_t node, uin
 int fs_ask_usages(const struct cli_node *n, struct usages *ret_all);
 const char *fs_node_name(const struct cli_node *n, uint32_t id);
 /* NULL after saying that there is none. */
+const struct config_fs *fs_find_any(const struct cli_node *n, const char *name);
+/* The same, but not for a data volume. */
 const struct config_fs *fs_find(const struct cli_node *n, const char *name);
 /* The same for one that has a server and copies. */
 const struct config_fs *fs_find_own(const struct cli_node *n, const char *name);
@@ -65,6 +67,7 @@ void fs_shared_show(const struct cli_node *n, const struct config_fs *fs);
 
 /* ---- the verbs ---- */
 int fs_list(struct cli_node *n, const struct fs_args *a); /* fs_list.c */
+int fs_volumes(struct cli_node *n, const struct fs_args *a);
 int fs_show(struct cli_node *n, const struct fs_args *a);
 int fs_create(struct cli_node *n, const struct fs_args *a); /* fs_life.c */
 int fs_rename(struct cli_node *n, const struct fs_args *a);

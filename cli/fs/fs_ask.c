@@ -46,13 +46,23 @@ const char *fs_node_name(const struct cli_node *n, uint32_t id)
 	return node_name_or(n->config, id, "-");
 }
 
-const struct config_fs *fs_find(const struct cli_node *n, const char *name)
+const struct config_fs *fs_find_any(const struct cli_node *n, const char *name)
 {
 	const struct config_fs *fs = config_fs_by_name(n->config, name);
 
 	if (!fs)
 		print_error("cfs fs: there is no filesystem %s; cfs fs list shows the names\n", name);
 	return fs;
+}
+
+const struct config_fs *fs_find(const struct cli_node *n, const char *name)
+{
+	const struct config_fs *fs = fs_find_any(n, name);
+
+	if (!fs || !fs->is_data)
+		return fs;
+	print_error("cfs fs: %s is a data volume, which the cluster manages: change the filesystems that spread, or use cfs drain\n", name);
+	return NULL;
 }
 
 const struct config_fs *fs_find_own(const struct cli_node *n, const char *name)

@@ -13,6 +13,8 @@
 #include <unistd.h>
 
 #include "cli/fs/fs.h"
+#include "cli/fs/fs_spread.h"
+#include "cli/lib/integrity.h"
 #include "cli/lib/mounted.h"
 #include "cli/lib/units.h"
 #include "cluster/config/inode32.h"
@@ -185,11 +187,14 @@ static void say_exists(const char *name)
 static uint32_t record(const struct cli_node *n, const struct fs_args *a, const char *parent)
 {
 	struct cmd_fs_make cmd = { .fs_name = a->words[0], .parent = parent };
+	uint8_t spread;
 	int r;
 
-	if (!choose_nodes(n, a, &cmd) || !choose_copies(n, a, &cmd))
+	if (!choose_nodes(n, a, &cmd) || !choose_copies(n, a, &cmd) || !fs_spread_choose(n, a, &spread))
 		return 0;
 	r = cli_order(n, CMD_fs_make, &cmd);
+	if (r > 0 && spread != SPREAD_OFF)
+		r = cli_order(n, CMD_fs_set_spread, &(struct cmd_fs_set_spread){ (uint32_t)r, spread }) ?: r;
 	if (r == -EEXIST)
 		say_exists(cmd.fs_name);
 	else if (r == -ELOOP)
@@ -415,13 +420,39 @@ static int remove_junction(const struct config_fs *fs, char *path)
 	return change_junction(dir, JUNCTION_IOCTL_REMOVE, &junction);
 }
 
+/* The last resort for a data volume whose replicas are gone. */
+static int destroy_volume(const struct cli_node *n, const struct fs_args *a, const struct config_fs *fs)
+{
+	static const char cost[] = "Every file that has a part on it is damaged for good.";
+	int r;
+
+	if (replicas_ready(n->config, fs) > 1) {
+		print_error("cfs fs: %s is a data volume that works: it goes by itself when no filesystem spreads to it\n", fs->name);
+		return 1;
+	}
+	if (!a->force) {
+		print_error("cfs fs: %s is a data volume, and only --force destroys it. %s\n", fs->name, cost);
+		return 1;
+	}
+	if (!a->yes && isatty(STDIN_FILENO) && !fs_confirm(cost, fs->name))
+		return 1;
+	r = cli_order(n, CMD_fs_destroy, &(struct cmd_fs_destroy){ fs->id });
+	if (r < 0)
+		cli_explain("fs", n, r);
+	else
+		printf("%s is destroyed. %s\n", fs->name, INTEGRITY_FIND_PARTS);
+	return r < 0;
+}
+
 int fs_destroy(struct cli_node *n, const struct fs_args *a)
 {
-	const struct config_fs *fs = fs_find(n, a->words[0]);
+	const struct config_fs *fs = fs_find_any(n, a->words[0]);
 	char path[2 * PATH_MAX] = "";
 	bool orphans = false;
 	int r;
 
+	if (fs && fs->is_data)
+		return destroy_volume(n, a, fs);
 	if (!fs || !stands_alone(n, fs, &orphans))
 		return 1;
 	r = mounted_place(fs->name, path);

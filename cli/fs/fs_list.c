@@ -4,12 +4,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/fs/fs_spread.h"
 #include "cli/lib/drift.h"
 #include "cli/fs/fs.h"
 #include "cli/lib/mounted.h"
 #include "cli/lib/published.h"
 #include "cli/lib/serving.h"
 #include "cli/lib/units.h"
+#include "cluster/config/config_spread.h"
 #include "cluster/config/junction.h"
 #include "cluster/local/shared.h"
 #include "common/cleanup.h"
@@ -19,7 +21,7 @@
 static const char *path_by_name(const char *name, char buf[4 * PATH_MAX])
 {
 	char raw[PATH_MAX];
-	const char *shown = mounted_path(name, raw) ? NULL : escape_name(raw, buf, 4 * PATH_MAX);
+	const char *shown = *name == '.' || mounted_path(name, raw) ? NULL : escape_name(raw, buf, 4 * PATH_MAX);
 
 	return shown == raw ? strcpy(buf, raw) : shown;
 }
@@ -100,6 +102,7 @@ static json_t *json_row(const struct cli_node *n, const struct usages *all, cons
 	json_object_update_new(o, json_pack("{s:i, s:i, s:o, s:s?}", "copies", fs->copies, "copies_due", (int)replicas_due(n->config, fs), "members",
 					    members_json(n, fs), "pending", *waits ? waits : NULL));
 	json_object_set_new(o, "rate", !fs->rate ? json_null() : json_integer(fs->rate == CONFIG_RATE_ANY ? 0 : (json_int_t)fs->rate));
+	fs_spread_add_settings(fs, o);
 	if (st)
 		add_stat(n, o, st);
 	json_object_set_new(o, "type", json_string(fs->copies ? "cfs" : "shared"));
@@ -110,8 +113,11 @@ static json_t *json_row(const struct cli_node *n, const struct usages *all, cons
 static json_t *fs_json(const struct cli_node *n, const struct usages *all, const json_t *shared, const struct config_fs *fs)
 {
 	_cleanup_free_ struct msg_fs_stat_rep *st = fs_ask_stat(n, fs->server, fs->id);
+	json_t *row = json_row(n, all, shared, fs, st);
 
-	return json_row(n, all, shared, fs, st);
+	if (st)
+		fs_spread_add_progress(n, fs, row);
+	return row;
 }
 
 /* ---- list ---- */
@@ -166,7 +172,7 @@ static void print_list(json_t *rows, bool as_json)
 	json_decref(rows);
 }
 
-int fs_list(struct cli_node *n, const struct fs_args *a)
+static int list(struct cli_node *n, const struct fs_args *a, bool of_volumes)
 {
 	const struct config *c = n->config;
 	json_t *rows = json_array(), *shared = a->json ? drift_ask(n, c) : NULL;
@@ -177,6 +183,8 @@ int fs_list(struct cli_node *n, const struct fs_args *a)
 	for (size_t i = 0; i < c->nr_fs; i++) {
 		const struct config_shared *s = config_shared_by_fs(c, c->fs[i].id);
 
+		if (c->fs[i].is_data != of_volumes)
+			continue;
 		json_array_append_new(rows, a->json ? fs_json(n, &all, shared, &c->fs[i]) :
 						      table_row(n, &all, &c->fs[i], serving ? serving[i] : SERVING_UNKNOWN, s ? s->source : NULL));
 	}
@@ -184,6 +192,16 @@ int fs_list(struct cli_node *n, const struct fs_args *a)
 	json_decref(shared);
 	free(all.v);
 	return 0;
+}
+
+int fs_list(struct cli_node *n, const struct fs_args *a)
+{
+	return list(n, a, false);
+}
+
+int fs_volumes(struct cli_node *n, const struct fs_args *a)
+{
+	return list(n, a, true);
 }
 
 /* ---- list, for ordinary users ---- */
@@ -199,7 +217,8 @@ static void take_stat(void *ctx, size_t fs, const struct msg_fs_stat_rep *st)
 {
 	const struct publication *p = ctx;
 
-	json_array_set_new(p->rows, fs, json_row(p->n, p->all, p->shared, &p->n->config->fs[fs], st));
+	if (fs < json_array_size(p->rows))
+		json_array_set_new(p->rows, fs, json_row(p->n, p->all, p->shared, &p->n->config->fs[fs], st));
 }
 
 void fs_list_publish(const struct cli_node *n, const struct usages *all, const json_t *shared, json_t *report)
@@ -207,12 +226,13 @@ void fs_list_publish(const struct cli_node *n, const struct usages *all, const j
 	const struct config *c = n->config;
 	struct publication p = { n, all, shared, json_array() };
 	_cleanup_free_ enum serving *serving = NULL;
+	const size_t nr_shown = c->nr_fs - config_nr_volumes(c, 0); /* Data volumes have the last ids. */
 	json_t *table = json_array();
 
-	for (size_t i = 0; i < c->nr_fs; i++)
+	for (size_t i = 0; i < nr_shown; i++)
 		json_array_append_new(p.rows, json_row(n, all, shared, &c->fs[i], NULL));
 	serving = serving_ask_stats(n, c, take_stat, &p);
-	for (size_t i = 0; i < c->nr_fs; i++) {
+	for (size_t i = 0; i < nr_shown; i++) {
 		const json_t *s = json_object_get(shared, c->fs[i].name);
 
 		json_array_append_new(table, table_row(n, all, &c->fs[i], serving ? serving[i] : SERVING_UNKNOWN, s ? shared_text(s, "source") : NULL));
@@ -284,6 +304,7 @@ static void show_words(const struct cli_node *n, const struct usages *all, const
 		show_use(n, &st->usage);
 	show_copies(n, all, fs);
 	printf("ack      %s\n", ack_of(fs));
+	fs_spread_show(n, fs);
 	describe(n, all, fs, serving_of(fs, st), waits);
 	if (*waits)
 		printf("pending  %s\n", waits);
@@ -291,7 +312,7 @@ static void show_words(const struct cli_node *n, const struct usages *all, const
 
 int fs_show(struct cli_node *n, const struct fs_args *a)
 {
-	const struct config_fs *fs = fs_find(n, a->words[0]);
+	const struct config_fs *fs = fs_find_any(n, a->words[0]);
 	json_t *shared = fs && a->json && !fs->copies ? drift_ask(n, n->config) : NULL;
 	struct usages all;
 

@@ -2,9 +2,11 @@
 /* cfs fs acknowledge-loss */
 #include <errno.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "cli/fs/fs.h"
 #include "cli/lib/integrity.h"
+#include "cluster/config/config_spread.h"
 #include "common/escape.h"
 
 enum { ATTEMPTS = 50, ATTEMPTS_PER_TIMEOUT = 10 };
@@ -39,15 +41,11 @@ static void explain(const struct integrity *it)
 			    it->name, it->server, integrity_err_text(it->err));
 }
 
-int fs_acknowledge_loss(struct cli_node *n, const struct fs_args *a)
+static int acknowledge(struct cli_node *n, uint32_t fs, bool is_one_of_many)
 {
-	const struct config_fs *fs = fs_find_own(n, a->words[0]);
-	struct integrity it = { .fs = fs ? fs->id : 0 };
-	unsigned causes;
+	struct integrity it = { .fs = fs };
+	const unsigned causes = ask_server(n, &it) < 0 ? 0 : it.loss.causes;
 
-	if (!fs)
-		return 1;
-	causes = ask_server(n, &it) < 0 ? 0 : it.loss.causes;
 	if (causes) {
 		it.action = SCRUB_ACKNOWLEDGE_LOSS;
 		it.value = it.loss.number;
@@ -59,10 +57,34 @@ int fs_acknowledge_loss(struct cli_node *n, const struct fs_args *a)
 	}
 	if (causes)
 		printf("%s: acknowledged that %s\n", it.name, loss_cause_text(causes));
-	else
+	else if (!is_one_of_many)
 		printf("%s: there is no loss to acknowledge\n", it.name);
 	if (integrity_is_damaged(&it))
 		printf("The filesystem still has damage. Run cfs scrub %s for the files.\n",
 		       it.name);
 	return 0;
+}
+
+static int acknowledge_volumes(struct cli_node *n)
+{
+	_cleanup_config_ const struct config *c = config_ref(n->config);
+	int status = 0;
+
+	for (size_t i = 0; i < c->nr_fs; i++)
+		if (c->fs[i].is_data)
+			status |= acknowledge(n, c->fs[i].id, true);
+	if (!status)
+		printf("No data volume has a loss that is not acknowledged.\n");
+	return status;
+}
+
+int fs_acknowledge_loss(struct cli_node *n, const struct fs_args *a)
+{
+	const struct config_fs *fs = config_fs_by_name(n->config, a->words[0]);
+
+	if (!strcmp(a->words[0], CONFIG_ALL_VOLUMES))
+		return acknowledge_volumes(n);
+	if (!fs || !fs->is_data)
+		fs = fs_find_own(n, a->words[0]);
+	return fs ? acknowledge(n, fs->id, false) : 1;
 }

@@ -177,10 +177,25 @@ static int place(struct cli_node *n, const struct config_fs *fs, struct cmd_fs_p
 	return report_placed(n, &cmd);
 }
 
+/* A data volume keeps its number of replicas. */
+static int exchange(struct cli_node *n, const struct config_fs *fs, uint32_t node, bool no_wait)
+{
+	PLACEMENT_SCOPE(p);
+	const uint32_t other = placement_init(&p, n->config, NULL, NULL, NULL) < 0 ? 0 : placement_replacement(&p, fs);
+
+	if (config_fs_is_leaving(n->config, fs, node))
+		return no_wait ? 0 : fs_wait_settled(n, fs->id);
+	if (other)
+		return place(n, fs, (struct cmd_fs_place){ fs->id, other, node }, no_wait);
+	print_error("cfs fs: no other node can take this replica of %s: join one, or use cfs drain\n", fs->name);
+	return 1;
+}
+
 int fs_copies(struct cli_node *n, const struct fs_args *a)
 {
-	const struct config_fs *fs = fs_find_own(n, a->words[1]);
+	const struct config_fs *named = config_fs_by_name(n->config, a->words[1]);
 	bool adds = !strcmp(a->words[0], "add");
+	const struct config_fs *fs = named && named->is_data && !adds ? named : fs_find_own(n, a->words[1]);
 	const struct config_node *node = !fs ? NULL : adds ? fs_find_store(n, a->words[2]) : cli_node_find("fs", n, a->words[2]);
 
 	if (!node)
@@ -189,5 +204,7 @@ int fs_copies(struct cli_node *n, const struct fs_args *a)
 		printf("%s has %s on %s\n", fs->name, adds ? "a replica already" : "no replica", node->name);
 		return 0;
 	}
+	if (fs->is_data)
+		return exchange(n, fs, node->id, a->no_wait);
 	return place(n, fs, (struct cmd_fs_place){ fs->id, adds ? node->id : 0, adds ? 0 : node->id }, a->no_wait);
 }

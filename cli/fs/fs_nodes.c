@@ -65,7 +65,7 @@ static int empty(const char *verb, struct cli_node *n, uint32_t id, enum node_us
 
 	if (fs_wait(n, &(struct fs_wait){ is_on_node, &id, limit_s * 1000 }) < 0) {
 		print_error("cfs %s: the deadline has passed, and %s still has replicas (%zu). The "
-			    "drain continues: cfs fs list shows the progress, and --undo cancels "
+			    "drain continues: cfs fs list and cfs fs volumes show the progress, and --undo cancels "
 			    "it\n", verb,
 			fs_node_name(n, id), nr_copies_on(n->config, id));
 		return 1;
@@ -203,6 +203,7 @@ static bool tell_cost(const struct cli_node *n, const struct config_fs *fs, cons
 
 static bool may_give_up(const struct cli_node *n, const struct fs_args *a, const struct config_node *node)
 {
+	size_t nr_volumes = 0, nr_safe = 0;
 	bool possible = true;
 
 	if (node->state != NODE_DOWN && node->state != NODE_NEVERUP) {
@@ -211,9 +212,18 @@ static bool may_give_up(const struct cli_node *n, const struct fs_args *a, const
 		return false;
 	}
 	printf("Giving up %s removes it from the cluster for good; what is on its disks is never used again.\n", node->name);
-	for (size_t i = 0; i < n->config->nr_fs; i++)
-		if (config_fs_is_member(&n->config->fs[i], node->id))
-			possible &= tell_cost(n, &n->config->fs[i], node);
+	for (const struct config_fs *fs = n->config->fs; fs < n->config->fs + n->config->nr_fs; fs++) {
+		if (!config_fs_is_member(fs, node->id))
+			continue;
+		nr_volumes += fs->is_data;
+		if (fs->is_data && !config_fs_in_sync(fs, node->id))
+			nr_safe++;
+		else
+			possible &= tell_cost(n, fs, node);
+	}
+	if (nr_volumes)
+		printf("  %zu of its %zu data volumes lose nothing.%s\n", nr_safe, nr_volumes,
+		       nr_safe < nr_volumes ? " The others may hold parts of any large file that is spread." : "");
 	if (!possible || a->yes)
 		return possible;
 	if (isatty(STDIN_FILENO))

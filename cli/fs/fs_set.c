@@ -6,6 +6,7 @@
 
 #include "cli/fs/fs.h"
 #include "cli/fs/fs_spread.h"
+#include "cli/lib/spread_mode.h"
 #include "cli/lib/units.h"
 #include "common/escape.h"
 #include "common/input.h"
@@ -72,12 +73,15 @@ static bool parse_copies(const char *text, uint64_t *ret_value)
 
 static int set_copies(struct cli_node *n, const struct fs_args *a, uint32_t id, uint64_t copies)
 {
+	const struct config_fs *fs = config_fs_by_id(n->config, id);
 	int r = cli_order(n, CMD_fs_set_copies, &(struct cmd_fs_set_copies){ id, (uint8_t)copies });
 
 	if (r < 0)
 		return r;
 	printf("%s is set to %u %s%s\n", a->words[0], (unsigned)copies, copies == 1 ? "replica" : "replicas",
 	       copies > config_nr_stores(n->config) ? " once there are enough nodes" : "");
+	if (fs && fs->spread == SPREAD_ON && fs->copies != copies)
+		fs_spread_tell_copies(fs, (unsigned)copies);
 	fflush(stdout);
 	return a->no_wait ? 0 : fs_wait_settled(n, id);
 }
@@ -116,7 +120,7 @@ static const struct setting {
 	{ "ack=", parse_ack, set_ack },
 	{ "copies=", parse_copies, set_copies },
 	{ "rate=", parse_rate, set_rate },
-	{ "spread=", fs_spread_parse, fs_spread_set },
+	{ "spread=", spread_mode_parse, fs_spread_set },
 	{ "spread-after=", fs_spread_after_parse, fs_spread_after_set },
 	{ 0 },
 };

@@ -6,9 +6,19 @@
 #include "cli/fs/fs.h"
 
 /* Rows of the settings in fs_set.c. */
-bool fs_spread_parse(const char *text, uint64_t *ret_mode);
 int fs_spread_set(struct cli_node *n, const struct fs_args *a, uint32_t id, uint64_t mode);
 bool fs_spread_after_parse(const char *text, uint64_t *ret_s);
 int fs_spread_after_set(struct cli_node *n, const struct fs_args *a, uint32_t id, uint64_t seconds);
+/* The mode for cfs fs create. False after saying what is wrong. */
+bool fs_spread_choose(const struct cli_node *n, const struct fs_args *a, uint8_t *ret_mode);
+/* Says what another number of COPIES means for a filesystem that spreads. */
+void fs_spread_tell_copies(const struct config_fs *fs, unsigned copies);
+
+/* The pools that may have objects of FS, as bits 1 << copies. */
+unsigned fs_spread_pools(const struct cli_node *n, const struct config_fs *fs);
+/* For cfs fs show, and its JSON. */
+void fs_spread_show(const struct cli_node *n, const struct config_fs *fs);
+void fs_spread_add_settings(const struct config_fs *fs, json_t *row);
+void fs_spread_add_progress(const struct cli_node *n, const struct config_fs *fs, json_t *row);
 
 #endif

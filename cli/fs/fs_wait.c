@@ -71,6 +71,8 @@ static void describe_unsettled(const struct cli_node *n, const struct usages *al
 		describe_copying(n, all, fs, stale, text);
 	else if (fs->want)
 		snprintf(text, FS_LINE_MAX, "moving to %s", fs_node_name(n, fs->want));
+	else if (staying < placement_due(p, fs) && fs->is_data)
+		snprintf(text, FS_LINE_MAX, "waits for a node that is up and has space for another replica");
 	else if (staying < placement_due(p, fs))
 		snprintf(text, FS_LINE_MAX, "waits for a node that is up and can take another replica");
 	else if (staying > fs->copies)

@@ -200,7 +200,10 @@ void scrub_report_print(FILE *out, const struct integrity *it, const struct scru
 	print_server_faults(out, it);
 	for (size_t i = 0; i < it->nr_replicas; i++)
 		print_replica(out, &it->replicas[i]);
-	if (paths->nr)
+	if (paths->nr && it->is_data)
+		fprintf(out, "  %s\n  Restore or remove them, and the snapshots that have them.\n",
+			INTEGRITY_FIND_PARTS);
+	else if (paths->nr)
 		print_files(out, it, paths);
 	if (scrub_run_left_damage(&it->last) || scrub_run_left_damage(&it->running))
 		fprintf(out, "  Then run cfs scrub %s: only a new scrub clears this report.\n",
@@ -223,7 +226,8 @@ json_t *scrub_report_json(const struct integrity *it, const struct scrub_paths *
 	json_t *files = json_array();
 
 	integrity_add_json(it, object);
-	for (const struct scrub_path *f = paths->files; f < paths->files + paths->nr; f++)
+	for (const struct scrub_path *f = paths->files;
+	     !it->is_data && f < paths->files + paths->nr; f++)
 		json_array_append_new(files,
 				      json_pack("{s:I, s:s?}", "inode", (json_int_t)f->st_ino,
 						"path", *f->path ? ESCAPED_PATH(f->path) : NULL));

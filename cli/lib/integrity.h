@@ -12,6 +12,11 @@
 
 enum { INTEGRITY_INODES_MAX = 16, INTEGRITY_DATE_LEN = 32 };
 
+/* A data volume does not know whose files its objects are. */
+#define INTEGRITY_FIND_PARTS \
+	"Reading a file that lacks a part fails, so this names them: " \
+	"find /cluster -type f -size +1M -exec cat {} + >/dev/null"
+
 struct scrub_run {
 	uint64_t started_s; /* 0: there is no such scrub */
 	uint64_t ended_s, rate;
@@ -43,6 +48,7 @@ struct integrity_loss {
 struct integrity {
 	uint32_t fs; /* 0: integrity_ask() passes this entry over */
 	char name[CONFIG_NAME_MAX];
+	bool is_data;
 	/* For the server. Becomes SCRUB_QUERY when the server has carried it out. */
 	enum scrub_action action;
 	uint64_t value;

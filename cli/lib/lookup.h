@@ -36,6 +36,11 @@ static inline bool node_is_up(const struct config *c, uint32_t id)
 	return n && n->state == NODE_UP;
 }
 
+static inline const char *fs_noun(const struct config_fs *fs)
+{
+	return fs->is_data ? "data volume" : "filesystem";
+}
+
 /* Those that are in sync and up. The last ones in sync stay so when they die. */
 static inline size_t replicas_ready(const struct config *c, const struct config_fs *fs)
 {

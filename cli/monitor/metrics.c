@@ -9,6 +9,7 @@
 #include "cli/lib/lookup.h"
 #include "cli/status/latencies.h"
 #include "cli/status/transports.h"
+#include "cluster/config/config_spread.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/encoding/utf8.h"
@@ -193,22 +194,51 @@ static int64_t fs_value(const struct status *s, enum fs_metric metric, size_t fs
 	return -1;
 }
 
+/* It stands for all data volumes, so that the alerts for filesystems fire once. nr_fs: there is
+ * none. */
+static size_t worst_volume(const struct status *s)
+{
+	size_t worst = s->config->nr_fs;
+	int64_t most = INT64_MIN;
+
+	for (size_t i = 0; i < s->config->nr_fs; i++) {
+		int64_t missing;
+
+		if (!s->config->fs[i].is_data)
+			continue;
+		if (!status_fs_is_served(s, i))
+			return i;
+		missing = fs_value(s, REPLICAS_DUE, i) - fs_value(s, REPLICAS_READY, i);
+		if (missing > most) {
+			most = missing;
+			worst = i;
+		}
+	}
+	return worst;
+}
+
 static void write_filesystems(struct writer *w)
 {
 	const struct config *c = w->s->config;
+	const size_t worst = worst_volume(w->s);
 
 	for (enum fs_metric m = 0; m < ARRAY_LEN(fs_metrics); m++) {
 		begin(w, fs_metrics[m][0], fs_metrics[m][1]);
 		for (size_t i = 0; i < c->nr_fs; i++) {
-			int64_t value = c->fs[i].copies ? fs_value(w->s, m, i) : -1;
+			int64_t value = c->fs[i].copies && !c->fs[i].is_data ?
+						fs_value(w->s, m, i) :
+						-1;
 
 			if (value >= 0)
 				SAMPLE(w, (uint64_t)value, "filesystem", c->fs[i].name);
 		}
+		if (worst < c->nr_fs && (m == SERVED || m == REPLICAS_DUE || m == REPLICAS_READY))
+			SAMPLE(w, (uint64_t)fs_value(w->s, m, worst), "filesystem",
+			       CONFIG_ALL_VOLUMES);
 	}
 	begin(w, "cfs_filesystem_server_info", "The node that has the primary replica.");
 	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++)
-		if (fs->server)
+		if (fs->server && !fs->is_data)
 			SAMPLE(w, 1, "filesystem", fs->name, "node",
 			       node_name_or(w->s->config, fs->server, ""));
 }
@@ -325,16 +355,30 @@ static void write_replicas(const struct writer *w, enum block_count which)
 	}
 }
 
+/* SO_FAR is -1 at first. */
+static int64_t worse_of(enum scrub_metric metric, int64_t so_far, int64_t value)
+{
+	const bool is_low_bad = metric == LAST_END || metric == LAST_COMPLETE || metric == INTERVAL;
+
+	return so_far < 0 || (value < so_far) == is_low_bad ? value : so_far;
+}
+
 static void write_scrubs(struct writer *w)
 {
 	for (enum scrub_metric m = 0; m < ARRAY_LEN(scrub_metrics); m++) {
+		int64_t of_volumes = -1;
+
 		begin(w, scrub_metrics[m][0], scrub_metrics[m][1]);
 		for (size_t i = 0; i < w->s->config->nr_fs; i++) {
 			int64_t value = scrub_value(&w->s->integrity[i], m);
 
-			if (value >= 0)
+			if (value >= 0 && w->s->integrity[i].is_data)
+				of_volumes = worse_of(m, of_volumes, value);
+			else if (value >= 0)
 				SAMPLE(w, (uint64_t)value, "filesystem", w->s->integrity[i].name);
 		}
+		if (of_volumes >= 0 && m != SNAPSHOTS && m != READ_ONLY)
+			SAMPLE(w, (uint64_t)of_volumes, "filesystem", CONFIG_ALL_VOLUMES);
 	}
 	begin(w, "cfs_replica_repaired_blocks_total",
 	      "Blocks repaired since the replica was made.");

@@ -51,11 +51,14 @@ static _Noreturn void run_reader(int fd, const struct status *s)
 	    dup2(null, STDERR_FILENO) < 0)
 		_exit(1);
 	close_range(STDERR_FILENO + 1, ~0u, 0);
-	for (size_t i = 0; i < s->config->nr_fs; i++)
-		if (s->config->fs[i].copies && status_fs_is_served(s, i))
+	for (size_t i = 0; i < s->config->nr_fs; i++) {
+		if (!s->config->fs[i].copies || s->config->fs[i].is_data)
+			continue;
+		if (status_fs_is_served(s, i))
 			add_limited(&all, s->config->fs[i].name);
-		else if (s->config->fs[i].copies)
+		else
 			all.is_partial = true;
+	}
 	out = fdopen(STDIN_FILENO, "w");
 	if (out)
 		metrics_write_quotas(out, s, &all);

@@ -45,6 +45,7 @@ static void add_filesystems(const json_t *status)
 	json_array_foreach(json_object_get(status, "nodes"), i, node) {
 		json_object_set_new(node, "serves", json_array());
 		json_object_set_new(node, "replicas", json_array());
+		json_object_set_new(node, "data_volumes", json_array());
 		json_object_set(by_name, field_text(node, "name"), node);
 	}
 	json_array_foreach(json_object_get(status, "filesystems"), i, fs) {
@@ -55,6 +56,13 @@ static void add_filesystems(const json_t *status)
 		json_array_foreach(json_object_get(fs, "members"), k, member) {
 			node = json_object_get(by_name, json_string_value(member) ?: "");
 			json_array_append(json_object_get(node, "replicas"), name);
+		}
+	}
+	json_array_foreach(json_object_get(status, "data_volumes"), i, fs) {
+		json_array_foreach(json_object_get(fs, "members"), k, member) {
+			node = json_object_get(by_name, json_string_value(member) ?: "");
+			json_array_append(json_object_get(node, "data_volumes"),
+					  json_object_get(fs, "name"));
 		}
 	}
 }
@@ -109,7 +117,8 @@ static void print_list(const json_t *nodes)
 		       field_integer(node, "id"), field_text(node, "state"),
 		       address_of(node, address), yes_or_no(node, "voter"), field_text(node, "use"),
 		       json_array_size(json_object_get(node, "serves")),
-		       json_array_size(json_object_get(node, "replicas")));
+		       json_array_size(json_object_get(node, "replicas")) +
+			       json_array_size(json_object_get(node, "data_volumes")));
 }
 
 static void print_names(const char *label, const json_t *names)
@@ -135,10 +144,14 @@ static void print_node(const json_t *node)
 		print_names("networks:", json_object_get(node, "hosts"));
 	printf("votes:     %s\n", yes_or_no(node, "voter"));
 	printf("use:       %s\n", field_text(node, "use"));
+	if (*field_text(node, "rack"))
+		printf("rack:      %s\n", field_text(node, "rack"));
 	printf("balance:   %s\n", field_text(node, "balance"));
 	printf("disk full: %s\n", yes_or_no(node, "disk_full"));
 	print_names("serves:", json_object_get(node, "serves"));
 	print_names("replicas:", json_object_get(node, "replicas"));
+	if (json_array_size(json_object_get(node, "data_volumes")))
+		printf("volumes:   %zu\n", json_array_size(json_object_get(node, "data_volumes")));
 }
 
 int cmd_node(int argc, char **argv)

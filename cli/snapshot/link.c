@@ -11,6 +11,7 @@
 
 #include "cli/lib/ask.h"
 #include "cli/lib/bar.h"
+#include "cluster/config/config_spread.h"
 #include "common/escape.h"
 #include "wire/errors.h"
 
@@ -234,7 +235,7 @@ static bool check_filesystem(const struct config *c, const struct config_fs *fs,
 
 int link_open(struct cli_node *node, const char *fs_name, struct link **ret_link)
 {
-	const struct config_fs *fs = config_fs_by_name(node->config, fs_name);
+	const struct config_fs *fs = config_visible_fs(node->config, fs_name);
 	struct link *l;
 	int r;
 

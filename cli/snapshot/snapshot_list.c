@@ -175,7 +175,8 @@ int snapshot_list(struct cli_node *n, const struct snapshot_args *a)
 
 	/* A link may replace the configuration. */
 	for (i = 0; !a->fs && i < n->config->nr_fs; i++)
-		if (n->config->fs[i].copies && (n->config->level >= SNAPSHOT_LEVEL || !i))
+		if (n->config->fs[i].copies && !n->config->fs[i].is_data &&
+		    (n->config->level >= SNAPSHOT_LEVEL || !i))
 			json_array_append_new(names, json_string(n->config->fs[i].name));
 	if (a->fs && add_filesystem(n, a->fs, !a->no_space, list))
 		return 1;

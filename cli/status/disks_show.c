@@ -14,14 +14,20 @@ static void print_row(const json_t *disk)
 	const json_t *moving = json_object_get(disk, "moving");
 	const bool is_known = field_count(disk, "size");
 	char size[UNITS_LEN], left[UNITS_LEN];
-	size_t i;
+	size_t i, nr_volumes = 0;
 
 	printf(ROW, field_text(disk, "node"), ESCAPED_PATH(field_text(disk, "dir")),
 	       *field_text(disk, "error") ? "failed" : field_text(disk, "state"),
 	       is_known ? units_size(field_count(disk, "size"), size) : "-",
 	       is_known ? units_size(field_count(disk, "free"), left) : "-");
-	json_array_foreach(replicas, i, name)
-		printf(" %s", json_string_value(name));
+	json_array_foreach(replicas, i, name) {
+		if (*(json_string_value(name) ?: "") == '.')
+			nr_volumes++;
+		else
+			printf(" %s", json_string_value(name));
+	}
+	if (nr_volumes)
+		printf(" (data volumes: %zu)", nr_volumes);
 	if (json_is_object(moving))
 		printf(" (%s moves to %s: %s of %s)", field_text(moving, "filesystem"),
 		       ESCAPED_PATH(field_text(moving, "to")),

@@ -47,6 +47,9 @@ static const char *remedy_text(const struct config *c, const struct health_risk 
 		snprintf(buf, REMEDY_LEN, "Free disk space on %s.", other);
 		return buf;
 	case REMEDY_COPIES:
+		if (config_fs_by_id(c, risk->fs)->is_data)
+			return "Set copies=2 or spread=off for each filesystem that spreads with "
+			       "one replica.";
 		return "Add a second replica: cfs fs set NAME copies=2.";
 	case REMEDY_WAIT:
 		break;
@@ -123,10 +126,13 @@ static void print_unchecked(const struct health_report *r)
 		       r->map.nr_targets, r->map.nr_targets + r->nr_left_out);
 }
 
-static bool share_a_line(const struct health_risk *a, const struct health_risk *b)
+static bool share_a_line(const struct config *c, const struct health_risk *a,
+			 const struct health_risk *b)
 {
 	if (!a->fs || !b->fs)
 		return a->fs == b->fs;
+	if (config_fs_by_id(c, a->fs)->is_data != config_fs_by_id(c, b->fs)->is_data)
+		return false;
 	return a->node == b->node && a->remedy == b->remedy && a->other == b->other;
 }
 
@@ -140,7 +146,7 @@ static void print_risk(const struct config *c, const struct health_risk *risks, 
 		for (size_t i = 0; i < nr; i++)
 			printf("%s %s", i ? " and" : "", node_name_of(c, risks[i].node));
 	} else {
-		printf(nr == 1 ? "filesystem" : "filesystems");
+		printf("%s%s", fs_noun(config_fs_by_id(c, risks->fs)), nr == 1 ? "" : "s");
 		for (size_t i = 0; i < nr && i < NAMES_SHOWN; i++)
 			printf("%s %s", i ? "," : "", config_fs_by_id(c, risks[i].fs)->name);
 		if (nr > NAMES_SHOWN)
@@ -176,13 +182,22 @@ static void print_unconfirmed(const struct health_report *r)
 
 static void print_unserved(const struct health_report *r)
 {
+	enum { VOLUMES_SHOWN = 2 };
+	size_t nr = 0, nr_volumes = 0;
 	struct outage o;
-	size_t nr = 0;
 
-	for (size_t i = 0; i < r->config->nr_fs; i++)
-		if (find_outage(r, i, &o))
-			printf("%sNOT SERVED: filesystem %s: %s. %s\n", nr++ ? "" : "\n",
-			       r->config->fs[i].name, o.reason, o.remedy);
+	for (size_t i = 0; i < r->config->nr_fs; i++) {
+		const struct config_fs *fs = &r->config->fs[i];
+
+		if (find_outage(r, i, &o) && (!fs->is_data || nr_volumes++ < VOLUMES_SHOWN))
+			printf("%sNOT SERVED: %s %s: %s. %s\n", nr++ ? "" : "\n", fs_noun(fs),
+			       fs->name, o.reason, o.remedy);
+	}
+	if (nr_volumes > VOLUMES_SHOWN)
+		printf("NOT SERVED: %zu more of the data volumes: see cfs fs volumes.\n",
+		       nr_volumes - VOLUMES_SHOWN);
+	if (nr_volumes)
+		printf("Any large file of a filesystem that spreads may have parts there.\n");
 }
 
 void health_print(const struct health_report *r)
@@ -195,7 +210,8 @@ void health_print(const struct health_report *r)
 		putchar('\n');
 	for (size_t first = 0, end; first < r->nr_risks; first = end) {
 		end = first + 1;
-		while (end < r->nr_risks && share_a_line(&r->risks[first], &r->risks[end]))
+		while (end < r->nr_risks &&
+		       share_a_line(r->config, &r->risks[first], &r->risks[end]))
 			end++;
 		print_risk(r->config, r->risks + first, end - first);
 	}

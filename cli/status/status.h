@@ -80,6 +80,12 @@ void status_print_full_table(const struct status *s);
 void status_print_json(const struct status *s);
 void status_print_check(const struct status *s);
 
+/* status_volumes.c: the lines of the table that sum up the data volumes. The last two need a
+ * quorum. */
+void status_print_volumes(const struct status *s);
+void status_print_volume_scrubs(const struct status *s);
+void status_print_volume_losses(const struct status *s);
+
 /* status_jobs.c: the part of the table, and of the JSON, that is about declared jobs. */
 void status_print_jobs(const struct status *s, size_t max_shown);
 json_t *status_jobs_json(const struct status *s);

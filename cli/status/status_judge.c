@@ -55,6 +55,46 @@ __attribute__((format(printf, 4, 5))) static void report(struct status *s,
 		s->verdict = severity;
 }
 
+/* Takes WHAT. A node has many data volumes, so all with one kind of problem share a report. */
+static void report_fs(struct status *s, enum status_verdict severity, const char *kind,
+		      const struct config_fs *fs, json_t *what)
+{
+	json_t *problem = NULL;
+
+	for (size_t i = 0; fs->is_data && i < json_array_size(s->problems); i++) {
+		json_t *other = json_array_get(s->problems, i);
+
+		if (field_is(other, "kind", kind) && json_object_get(other, "data_volumes"))
+			problem = other;
+	}
+	if (!problem) {
+		report(s, severity, kind, "%s %s %s", fs_noun(fs), fs->name,
+		       json_string_value(what));
+		problem = json_array_get(s->problems, json_array_size(s->problems) - 1);
+	}
+	if (fs->is_data) {
+		json_auto_t *name = json_string(fs->name);
+
+		field_append(problem, "data_volumes", name);
+	}
+	json_decref(what);
+}
+
+static void count_further_volumes(struct status *s)
+{
+	json_t *problem;
+	size_t i;
+
+	json_array_foreach(s->problems, i, problem) {
+		const size_t nr = json_array_size(json_object_get(problem, "data_volumes"));
+
+		if (nr > 1)
+			json_object_set_new(problem, "text",
+					    json_sprintf("%s (and %zu more: see cfs fs volumes)",
+							 field_text(problem, "text"), nr - 1));
+	}
+}
+
 static void judge_service(struct status *s)
 {
 	const struct config *c = s->config;
@@ -68,8 +108,8 @@ static void judge_service(struct status *s)
 		       "this node reaches no majority of the voters that it last knew");
 	for (size_t i = 0; i < c->nr_fs; i++)
 		if (!status_fs_is_served(s, i))
-			report(s, STATUS_DOWN, "not_served", "filesystem %s is not served",
-			       c->fs[i].name);
+			report_fs(s, STATUS_DOWN, "not_served", &c->fs[i],
+				  json_string("is not served"));
 }
 
 static void judge_nodes(struct status *s)
@@ -110,10 +150,13 @@ static void judge_replicas(struct status *s)
 		if (!fs->copies || !status_fs_is_served(s, i))
 			continue;
 		if (ready < due)
-			report(s, STATUS_DEGRADED, "replicas",
-			       "filesystem %s has %zu of %zu replicas up and in sync", fs->name,
-			       ready, due);
-		if (s->health.serving[i] == SERVING_UNKNOWN)
+			report_fs(s, STATUS_DEGRADED, "replicas", fs,
+				  json_sprintf("has %zu of %zu replicas up and in sync", ready,
+					       due));
+		if (s->health.serving[i] == SERVING_UNKNOWN && fs->is_data)
+			report_fs(s, STATUS_DEGRADED, "no_answer", fs,
+				  json_string("has a server that does not answer"));
+		else if (s->health.serving[i] == SERVING_UNKNOWN)
 			report(s, STATUS_DEGRADED, "no_answer",
 			       "the server of filesystem %s does not answer", fs->name);
 	}
@@ -123,9 +166,8 @@ static void judge_losses(struct status *s)
 {
 	for (size_t i = 0; s->integrity && i < s->config->nr_fs; i++)
 		if (s->integrity[i].loss.causes)
-			report(s, STATUS_DEGRADED, "loss",
-			       "filesystem %s has a loss of data that is not acknowledged",
-			       s->config->fs[i].name);
+			report_fs(s, STATUS_DEGRADED, "loss", &s->config->fs[i],
+				  json_string("has a loss of data that is not acknowledged"));
 }
 
 /* The last word before HEALTHY: a server that has not answered may have a loss to report. */
@@ -137,8 +179,9 @@ static void judge_unchecked(struct status *s)
 
 		if (it->fs && it->err && it->err != -ENOSYS)
 			report(s, STATUS_DEGRADED, "no_answer",
-			       "filesystem %s cannot be checked for damage, because %s %s",
-			       it->name, it->server, integrity_err_text(it->err));
+			       "%s %s cannot be checked for damage, because %s %s",
+			       fs_noun(&s->config->fs[i]), it->name, it->server,
+			       integrity_err_text(it->err));
 	}
 }
 
@@ -146,9 +189,8 @@ static void judge_damage(struct status *s)
 {
 	for (size_t i = 0; s->integrity && i < s->config->nr_fs; i++)
 		if (integrity_is_damaged(&s->integrity[i]))
-			report(s, STATUS_DEGRADED, "damage",
-			       "filesystem %s has damage that is not repaired",
-			       s->config->fs[i].name);
+			report_fs(s, STATUS_DEGRADED, "damage", &s->config->fs[i],
+				  json_string("has damage that is not repaired"));
 }
 
 static void judge_restores(struct status *s)
@@ -240,4 +282,5 @@ void status_judge(struct status *s)
 	judge_external(s);
 	judge_unchecked(s);
 	judge_jobs(s);
+	count_further_volumes(s);
 }

@@ -41,10 +41,28 @@ static json_t *pack_hosts(const struct config_node *n)
 	return list;
 }
 
+static json_t *pack_fs(const struct status *s, size_t i)
+{
+	const struct integrity unknown = { .err = -ENODATA };
+	const struct config *c = s->config;
+	const struct config_fs *fs = &c->fs[i];
+	/* Only their servers know the other paths: cfs fs list asks them. */
+	const char *path = fs->id == JUNCTION_ROOT_FS ? "/" : NULL;
+	json_t *object = json_pack("{s:s, s:s?, s:s?, s:I, s:o, s:o}", "name", fs->name, "path",
+				   path, "server", node_name_or(c, fs->server, NULL), "epoch",
+				   (json_int_t)fs->epoch, "in_sync",
+				   node_names_json(c, fs->in_sync, fs->nr_in_sync, NULL), "members",
+				   node_names_json(c, fs->members, fs->nr_members, NULL));
+
+	integrity_add_json(s->integrity && s->integrity[i].fs ? &s->integrity[i] : &unknown,
+			   object);
+	return object;
+}
+
 json_t *status_json(const struct status *s)
 {
 	const struct config *c = s->config;
-	json_t *nodes = json_array(), *filesystems = json_array(), *all;
+	json_t *nodes = json_array(), *filesystems = json_array(), *volumes = json_array(), *all;
 
 	for (size_t i = 0; i < c->nr_nodes; i++) {
 		const struct config_node *n = &c->nodes[i];
@@ -56,6 +74,8 @@ json_t *status_json(const struct status *s)
 						(int)n->port, "voter", (int)n->voter, "disk_full",
 						(int)n->disk_full, "use", node_use_name(n->use)));
 		json_object_set_new(json_array_get(nodes, i), "hosts", pack_hosts(n));
+		json_object_set_new(json_array_get(nodes, i), "rack",
+				    *n->rack ? json_string(n->rack) : json_null());
 		json_object_set_new(json_array_get(nodes, i), "disk_filling",
 				    json_boolean(is_filling(s, n)));
 		json_object_set_new(json_array_get(nodes, i), "corosync",
@@ -63,30 +83,13 @@ json_t *status_json(const struct status *s)
 		json_object_set_new(json_array_get(nodes, i), "balance",
 				    json_string(config_node_balances(c, n) ? "on" : "off"));
 	}
-	for (size_t i = 0; i < c->nr_fs; i++) {
-		const struct config_fs *fs = &c->fs[i];
-		/* Only their servers know the other paths: cfs fs list asks them. */
-		const char *path = fs->id == JUNCTION_ROOT_FS ? "/" : NULL;
-
-		json_array_append_new(
-			filesystems,
-			json_pack("{s:s, s:s?, s:s?, s:I, s:o, s:o}", "name", fs->name, "path",
-				  path, "server", node_name_or(c, fs->server, NULL), "epoch",
-				  (json_int_t)fs->epoch, "in_sync",
-				  node_names_json(c, fs->in_sync, fs->nr_in_sync, NULL), "members",
-				  node_names_json(c, fs->members, fs->nr_members, NULL)));
-	}
-	for (size_t i = 0; i < c->nr_fs; i++) {
-		const struct integrity unknown = { .err = -ENODATA };
-		bool is_known = s->integrity && s->integrity[i].fs;
-
-		integrity_add_json(is_known ? &s->integrity[i] : &unknown,
-				   json_array_get(filesystems, i));
-	}
+	for (size_t i = 0; i < c->nr_fs; i++)
+		json_array_append_new(c->fs[i].is_data ? volumes : filesystems, pack_fs(s, i));
 	all = json_pack("{s:s, s:s?, s:b, s:I, s:o, s:o}", "cluster", c->name, "leader",
 			s->quorum ? node_name_or(c, s->leader, NULL) : NULL, "quorum",
 			(int)s->quorum, "version", (json_int_t)c->version, "nodes", nodes,
 			"filesystems", filesystems);
+	json_object_set_new(all, "data_volumes", volumes);
 	json_object_set(all, "shared", s->shared);
 	json_object_set_new(all, "disks", json_incref(s->disks) ?: json_array());
 	json_object_set(all, "transports", s->transports);
@@ -159,8 +162,9 @@ static void print_scrubs(const struct status *s)
 {
 	putchar('\n');
 	for (size_t i = 0; i < s->config->nr_fs; i++)
-		if (s->integrity[i].fs)
+		if (s->integrity[i].fs && !s->config->fs[i].is_data)
 			print_scrub(&s->integrity[i]);
+	status_print_volume_scrubs(s);
 	for (size_t i = 0; i < s->config->nr_fs; i++)
 		if (s->integrity[i].fs)
 			print_snapshots(&s->integrity[i]);
@@ -178,7 +182,7 @@ static void print_losses(const struct status *s)
 		const struct integrity *it = &s->integrity[i];
 		char date[INTEGRITY_DATE_LEN];
 
-		if (!it->loss.causes)
+		if (!it->loss.causes || it->is_data)
 			continue;
 		printf("\nDATA LOSS: filesystem %s, found on %s:\n", it->name,
 		       integrity_date(it->loss.found_s, date));
@@ -196,10 +200,10 @@ static void print_uncertain(const struct status *s)
 {
 	for (const struct integrity *it = s->integrity; it < s->integrity + s->config->nr_fs; it++)
 		if (it->last.blocks_uncertain || it->running.blocks_uncertain)
-			printf("\nUNCERTAIN: filesystem %s has blocks that could not be verified "
+			printf("\nUNCERTAIN: %s %s has blocks that could not be verified "
 			       "after a power loss. For the files, run cfs scrub --status %s as "
 			       "root.\n",
-			       it->name, it->name);
+			       fs_noun(&s->config->fs[it - s->integrity]), it->name, it->name);
 }
 
 static void print_damage(const struct status *s)
@@ -212,7 +216,7 @@ static void print_damage(const struct status *s)
 
 		if (!integrity_is_damaged(it))
 			continue;
-		printf("%sDAMAGE: filesystem %s.", nr++ ? "" : "\n", it->name);
+		printf("%sDAMAGE: %s %s.", nr++ ? "" : "\n", fs_noun(&s->config->fs[i]), it->name);
 		if (it->is_unreadable)
 			printf(" %s cannot read a part of its replica.", it->server);
 		if (it->has_failed_sync)
@@ -456,7 +460,7 @@ static void print_table(const struct status *s, bool is_short)
 	for (size_t i = 0; i < c->nr_fs; i++) {
 		const struct config_fs *fs = &c->fs[i];
 
-		if (config_shared_by_fs(c, fs->id))
+		if (config_shared_by_fs(c, fs->id) || fs->is_data)
 			continue;
 		printf("%-16s %-16s %6llu ", fs->name, node_name_or(c, fs->server, "-"),
 		       (unsigned long long)fs->epoch);
@@ -465,6 +469,7 @@ static void print_table(const struct status *s, bool is_short)
 		print_names(c, fs->members, fs->nr_members);
 		printf(")\n");
 	}
+	status_print_volumes(s);
 	if (!is_short && disks_has_node_with_several(s->disks)) {
 		puts("");
 		disks_print_table(s->disks);
@@ -484,6 +489,7 @@ static void print_table(const struct status *s, bool is_short)
 	if (s->integrity) {
 		print_damage(s);
 		print_losses(s);
+		status_print_volume_losses(s);
 		print_uncertain(s);
 	}
 	print_corosync(s);

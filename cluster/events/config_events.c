@@ -94,7 +94,7 @@ static void diff_primary(struct diff *d, const struct config_fs *old, const stru
 	/* After a failover the former primary is out of sync. */
 	bool is_planned = was_served && config_fs_in_sync(fs, old->server);
 
-	if (fs->server && fs->server != old->server) {
+	if (fs->server && fs->server != old->server && !fs->is_data) {
 		begin_fs(d, is_planned ? EVENT_FS_MOVED : EVENT_FS_FAILOVER, fs);
 		add_node(d, "from", old->server);
 		add_node(d, "to", fs->server);
@@ -127,6 +127,12 @@ static void diff_fs(struct diff *d, const struct config_fs *fs)
 {
 	const struct config_fs *old = config_fs_by_id(d->before, fs->id);
 
+	/* Each node has many data volumes, so only their outages are events. */
+	if (fs->is_data) {
+		if (old)
+			diff_primary(d, old, fs);
+		return;
+	}
 	if (!old) {
 		emit_fs(d, EVENT_FS_CREATED, fs, 0);
 		diff_replicas(d, &(struct config_fs){ 0 }, fs);
@@ -256,7 +262,7 @@ static void diff_all(struct diff *d)
 	for (size_t i = 0; i < d->after->nr_nodes; i++)
 		diff_node(d, &d->after->nodes[i]);
 	for (size_t i = 0; i < d->before->nr_fs; i++)
-		if (!config_fs_by_id(d->after, d->before->fs[i].id))
+		if (!d->before->fs[i].is_data && !config_fs_by_id(d->after, d->before->fs[i].id))
 			emit_fs(d, EVENT_FS_DESTROYED, &d->before->fs[i], 0);
 	for (size_t i = 0; i < d->after->nr_fs; i++)
 		diff_fs(d, &d->after->fs[i]);

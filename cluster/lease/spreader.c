@@ -117,7 +117,8 @@ static bool plan_cancellation(struct round *r)
 {
 	for (const struct config_fs *fs = r->c->fs; fs < r->c->fs + r->c->nr_fs; fs++) {
 		if (fs->is_data && fs->want && !config_fs_in_sync(fs, fs->want)) {
-			*r->order = (struct spreader_order){ CMD_fs_want, .cmd.want = { fs->id, fs->epoch } };
+			*r->order = (struct spreader_order){ CMD_fs_want,
+							     .cmd.want = { fs->id, fs->epoch } };
 			return true;
 		}
 	}

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "cluster/config/config_service.h"
+#include "cluster/config/config_spread.h"
 #include "cluster/local/cpid.h"
 #include "procfs-cluster/mount/descriptor.h"
 #include "procfs-cluster/mount/dir.h"
@@ -186,7 +187,7 @@ static void lookup_named(struct procfs *fs, fuse_req_t req, enum tree_id id, con
 {
 	const struct config *c = fs->host->config(fs->host->ctx);
 	const struct config_node *n = id == TREE_NODE ? config_node_by_name(c, name) : NULL;
-	const struct config_fs *f = id == TREE_FS ? config_fs_by_name(c, name) : NULL;
+	const struct config_fs *f = id == TREE_FS ? config_visible_fs(c, name) : NULL;
 	const struct config_service *s = id == TREE_SERVICE ? config_service_by_name(c, name) : NULL;
 	struct tree_node node = { .id = id, .cpid = n ? n->id : f ? f->id : s ? s->id : 0 };
 

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "cluster/config/config_service.h"
+#include "cluster/config/config_spread.h"
 #include "cluster/local/cpid.h"
 #include "common/hash.h"
 
@@ -228,12 +229,12 @@ static void names_listed(void *ctx, int status)
 		reply_opened(d);
 }
 
-/* What has names in the configuration: nodes, filesystems or services. */
+/* What has names in the configuration: nodes, filesystems or services. Data volumes have the last ids, and are left out. */
 static int collect_named(struct dir *d, enum tree_id id)
 {
 	const struct config *c = d->fs->host->config(d->fs->host->ctx);
 
-	d->nr_numbers = id == TREE_NODES ? c->nr_nodes : id == TREE_SERVICES ? c->nr_services : c->nr_fs;
+	d->nr_numbers = id == TREE_NODES ? c->nr_nodes : id == TREE_SERVICES ? c->nr_services : c->nr_fs - config_nr_volumes(c, 0);
 	d->numbers = calloc(d->nr_numbers + 1, sizeof(*d->numbers));
 	if (!d->numbers)
 		return -ENOMEM;

@@ -76,3 +76,29 @@ Test(disk_choice, moves_come_to_an_end)
 		nr += count_moves(seed);
 	cr_assert_gt(nr, 500);
 }
+
+Test(disk_choice, data_volumes_are_dealt_by_size_and_fill_a_new_disk)
+{
+	struct disk_space d[DISKS_MAX] = { { 100 * GIB, 100 * GIB, 0, true },
+					   { 300 * GIB, 300 * GIB, 0, true } };
+
+	for (int i = 0; i < 16; i++)
+		d[disk_choose_for_volume(d, DISK_NONE, 0)].nr_volumes++;
+	cr_assert(d[0].nr_volumes == 4 && d[1].nr_volumes == 12);
+	d[0].free -= 80 * GIB;
+	d[1].free -= 240 * GIB;
+	d[2] = (struct disk_space){ 400 * GIB, 400 * GIB, 0, true };
+	for (uint32_t turn = 0; turn < 100; turn++) {
+		const uint32_t from = turn % 3;
+		const uint32_t to = disk_choose_for_volume(d, from, 20 * GIB);
+
+		if (to == DISK_NONE || !d[from].nr_volumes)
+			continue;
+		cr_assert_lt(turn, 50, "the moves end");
+		d[from].nr_volumes--;
+		d[from].free += 20 * GIB;
+		d[to].nr_volumes++;
+		d[to].free -= 20 * GIB;
+	}
+	cr_assert(d[0].nr_volumes == 2 && d[1].nr_volumes == 6 && d[2].nr_volumes == 8);
+}

@@ -43,6 +43,7 @@ nav:
       - Monitoring: monitoring.md
       - Snapshots: snapshots.md
       - Disks: disks.md
+      - Spreading: spreading.md
       - Checksums and scrubs: scrub.md
       - InfiniBand and RoCE: rdma.md
       - Upgrading: upgrading.md

@@ -10,6 +10,7 @@
 #include "cli/fs/lazy_wait.h"
 #include "cli/lib/removal.h"
 #include "cli/service/state.h"
+#include "cluster/config/config_spread.h"
 #include "common/cleanup.h"
 #include "common/clock.h"
 #include "common/escape.h"
@@ -97,6 +98,8 @@ static int fill(const char *verb, struct cli_node *n, uint32_t id, bool no_wait,
 	printf("%s may store replicas again, and has %zu. Replicas that moved to other nodes stay "
 	       "there, unless cfs fs balance moves them\n", fs_node_name(n, id),
 	       nr_copies_on(n->config, id));
+	if (config_nr_volumes(n->config, 0))
+		printf("Data volumes return by themselves\n");
 	return 0;
 }
 

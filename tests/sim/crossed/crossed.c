@@ -4,7 +4,8 @@
 #include "tests/sim/crossed/stage.h"
 #include "tests/sim/objects/objects.h"
 
-enum { START_MS = 5000, MOVING_MS = 600, ACTIONS_BEFORE_BACKUP = 40, ACTIONS_AFTER_BACKUP = 30 };
+enum { START_MS = 5000, ACTIONS_BEFORE_BACKUP = 40, ACTIONS_AFTER_BACKUP = 30 };
+enum { MOVING_MS = 600, RESTART_MS = 1500 };
 
 /* Each seed runs in a process of its own. */
 static struct stage stage;
@@ -46,6 +47,20 @@ static bool has_started(const struct stage *s)
 	return s->mounted && stage_is_settled(s);
 }
 
+/* A data volume gets too few keys for a table, but a start makes one of its log. */
+static void fill_volumes(struct stage *s)
+{
+	settings_start(s->run);
+	stage_pass(s, stage_between(s, 0, MOVING_MS));
+	if (!plan_has(s->plan, DAMAGED_TABLE))
+		return;
+	for (uint32_t id = 1; id <= SIM_NODES; id++)
+		node_kill(stage_node(s, id), MS);
+	stage_pass(s, RESTART_MS);
+	if (!stage_await(s, has_started, START_MS))
+		sim_fail(&s->run->sim, "the cluster does not start again");
+}
+
 void crossed_run(struct run *r)
 {
 	struct stage *s = &stage;
@@ -56,10 +71,8 @@ void crossed_run(struct run *r)
 	if (!stage_await(s, has_started, START_MS))
 		sim_fail(&r->sim, "the cluster does not start");
 	stage_work(s, ACTIONS_BEFORE_BACKUP);
-	if (r->scenario.objects) {
-		settings_start(r);
-		stage_pass(s, stage_between(s, 0, MOVING_MS));
-	}
+	if (r->scenario.objects)
+		fill_volumes(s);
 	snapshot_take(s);
 	disk_faults_back_up(s);
 	stage_work(s, stage_between(s, ACTIONS_AFTER_BACKUP / 2, 2 * ACTIONS_AFTER_BACKUP));

@@ -65,7 +65,7 @@ static bool may_be_uncertain(const struct tally *t, const struct tally_file *f, 
 }
 
 static void judge_piece(struct readback *rb, const struct tally_file *f, unsigned i,
-			const uint8_t *bytes)
+			const uint8_t *bytes, bool is_in_file)
 {
 	const struct piece *p = &f->pieces[i];
 	int64_t version = tally_version(f, i, bytes);
@@ -74,6 +74,8 @@ static void judge_piece(struct readback *rb, const struct tally_file *f, unsigne
 		rb->is_uncertain[f->id - 1] = true;
 	else if (version < 0)
 		note(rb, WRONG_RESULT, "piece %u of inode %" PRIu64 " has wrong bytes", i, f->ino);
+	else if (!version && p->synced && p->was_moved && is_in_file)
+		note(rb, WRONG_RESULT, "piece %u of inode %" PRIu64 " was moved, and is zeros", i, f->ino);
 	else if (version < p->synced)
 		note(rb, p->copies.meta ? WRONG_RESULT : EXPLAINED,
 		     "piece %u of inode %" PRIu64 " has version %" PRId64 ", and %u was synced", i,
@@ -93,7 +95,7 @@ static void read_file(struct readback *rb, int fd, const struct tally_file *f)
 			     "block %u of inode %" PRIu64 " gives %s", first / BLOCK_PIECES, f->ino,
 			     strerrorname_np(-r));
 		for (unsigned i = 0; r >= 0 && i < BLOCK_PIECES; i++)
-			judge_piece(rb, f, first + i, bytes + i * PIECE_BYTES);
+			judge_piece(rb, f, first + i, bytes + i * PIECE_BYTES, i * PIECE_BYTES < (unsigned)r);
 	}
 }
 

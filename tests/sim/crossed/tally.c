@@ -181,6 +181,7 @@ void tally_move(struct tally *t, struct tally_file *f, unsigned first, unsigned 
 		if (!p->written)
 			continue;
 		keep_only(t, &p->copies, t->in_sync & ~t->bad_meta, t->in_sync & ~t->bad_data);
+		p->was_moved = true;
 		if (p->copies.synced_us < now_us(t))
 			p->copies.synced_us = now_us(t);
 	}

@@ -27,6 +27,7 @@ struct copies {
 
 struct piece {
 	uint32_t written, synced; /* versions; 0 is a hole */
+	bool was_moved; /* Its row may be lost, but that must not uncover the hole below. */
 	struct copies copies;
 };
 

@@ -31,7 +31,7 @@ static void add_volume(struct config *c, uint32_t after, uint8_t copies)
 {
 	struct config_fs *fs = config_add_fs(c, c->fs[c->nr_fs - 1].id + 1);
 
-	snprintf(fs->name, sizeof(fs->name), CONFIG_VOLUME_PREFIX "%u", fs->id);
+	snprintf(fs->name, sizeof(fs->name), ".data-%u", fs->id);
 	fs->is_data = true;
 	fs->epoch = 1;
 	fs->copies = copies;

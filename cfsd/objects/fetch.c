@@ -85,8 +85,8 @@ bool fetch_check_loss(struct volume *v, const struct wire_object *o, int status)
 		return true;
 	s->lost_ms = volume_now_ms(v);
 	log_error("fs",
-		  "%s: object %s is %s in %s %u, so a file gives EIO. Restore that file from a "
-		  "backup",
+		  "%s: object %s is %s in %s %u, so a file gives EIO. Restore the files that "
+		  "'cfs fs lost-files' names",
 		  v->name, object_name(v->fs, o).text, status == -EIO ? "damaged" : "missing",
 		  is_tier ? "tier" : "data volume", o->place & ~PLACE_TIER);
 	if (!data_loss_is_open(v))

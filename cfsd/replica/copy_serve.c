@@ -62,22 +62,36 @@ static bool is_stuck(const struct volume *v, ssize_t status)
 	return status == -EIO && repl_config(v->repl)->nr_in_sync == 1;
 }
 
-void copy_serve_keys(struct request *r)
+static void serve_page(struct request *r, struct wire_blob after, uint32_t max_bytes, struct wire_blob *ret_items, uint8_t *ret_eof)
 {
-	const struct msg_copy_keys_req *m = r->msg;
-	struct msg_copy_keys_rep *rep = r->rep;
 	struct batch b;
 	bool eof;
 	int s;
 
 	batch_init(&b);
-	s = copy_serve_collect(r->v->store, m->after, m->max_bytes, &b, &eof);
+	s = copy_serve_collect(r->v->store, after, max_bytes, &b, &eof);
 	r->own = b.buf;
 	if (!s) {
-		rep->items = (struct wire_blob){ b.buf, (uint32_t)b.len };
-		rep->eof = eof;
+		*ret_items = (struct wire_blob){ b.buf, (uint32_t)b.len };
+		*ret_eof = eof;
 	}
 	reply_when_committed(r, s);
+}
+
+void copy_serve_keys(struct request *r)
+{
+	const struct msg_copy_keys_req *m = r->msg;
+	struct msg_copy_keys_rep *rep = r->rep;
+
+	serve_page(r, m->after, m->max_bytes, &rep->items, &rep->eof);
+}
+
+void copy_serve_read_keys(struct request *r)
+{
+	const struct msg_read_keys_req *m = r->msg;
+	struct msg_read_keys_rep *rep = r->rep;
+
+	serve_page(r, m->after, m->max_bytes, &rep->items, &rep->eof);
 }
 
 /* How long the hole is that the file has at OFF; whatever is not known to be one is sent. */

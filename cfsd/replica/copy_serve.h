@@ -7,6 +7,7 @@
 /* Adds a page of the replicated keys behind AFTER to B. */
 int copy_serve_collect(struct store *s, struct wire_blob after, uint32_t max_bytes, struct batch *b, bool *ret_eof);
 void copy_serve_keys(struct request *r);
+void copy_serve_read_keys(struct request *r);
 void copy_serve_data(struct request *r);
 void copy_serve_blocks(struct request *r);
 /* Any whole copy answers this one, at once. */

@@ -54,6 +54,7 @@ static const struct message_kind kinds[] = {
 	{ .type = MSG_quota_recall, .needs = NEEDS_ADMISSION, .run = cap_io_recall },
 	{ .type = MSG_repl_attach, .needs = NEEDS_SERVER, .run = follower_attach },
 	{ .type = MSG_copy_keys, .needs = NEEDS_SERVER, .run = copy_serve_keys },
+	{ .type = MSG_read_keys, .needs = NEEDS_ADMISSION, .run = copy_serve_read_keys },
 	{ .type = MSG_copy_data, .needs = NEEDS_SERVER, .run = copy_serve_data },
 	{ .type = MSG_copy_blocks, .needs = NEEDS_SERVER, .run = copy_serve_blocks },
 	{ .type = MSG_scrub_control, .needs = NEEDS_ADMISSION, .run = scrub_control },

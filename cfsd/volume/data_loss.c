@@ -6,6 +6,7 @@
 #include "cfsd/store/damage.h"
 #include "cfsd/volume/commit.h"
 #include "cfsd/volume/handover.h"
+#include "cluster/config/config_recover.h"
 #include "cluster/events/event.h"
 #include "common/bytes.h"
 #include "common/log.h"
@@ -103,7 +104,12 @@ static void announce(struct volume *v)
 
 	v->data_loss.is_announced = true;
 	v->data_loss.generation = v->generation;
-	if (load(v->store, &loss) < 0 || !loss.causes)
+	if (load(v->store, &loss) < 0)
+		return;
+	/* The sweep must wait, because another node's replica may yet be exported. */
+	if (!loss.number && repl_config(v->repl)->stale_epoch == CONFIG_RECOVER_EMPTIED)
+		data_loss_note(v, LOSS_STALE);
+	if (!loss.causes)
 		return;
 	log_error("fs", "%s: DATA LOSS: %s. Check the files, then run 'cfs fs acknowledge-loss %s'",
 		  v->name, loss_cause_text(loss.causes), v->name);

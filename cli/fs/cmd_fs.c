@@ -126,6 +126,7 @@ static const struct verb {
 	{ "witness", 1, 1, NULL, fs_witness },
 	{ "give-up", 1, 1, NULL, fs_give_up },
 	{ "acknowledge-loss", 1, 1, NULL, fs_acknowledge_loss },
+	{ "lost-files", 1, 1, NULL, fs_lost_files },
 };
 
 static void check_words(struct words *w, const struct argp_state *state)

@@ -83,6 +83,7 @@ int fs_rebuild_parse(const char *word, uint64_t *ret_s);
 int fs_witness(struct cli_node *n, const struct fs_args *a); /* fs_nodes.c */
 int fs_give_up(struct cli_node *n, const struct fs_args *a);
 int fs_acknowledge_loss(struct cli_node *n, const struct fs_args *a); /* fs_loss.c */
+int fs_lost_files(struct cli_node *n, const struct fs_args *a); /* fs_lost_files.c */
 
 /* Adds the list, without paths, to the REPORT of cli/lib/published.h. SHARED is of drift_ask(). */
 void fs_list_publish(const struct cli_node *n, const struct usages *all, const json_t *shared, json_t *report);

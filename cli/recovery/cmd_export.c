@@ -21,10 +21,14 @@
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/file_tree.h"
+#include "common/text_file.h"
+
+enum { OPT_OBJECTS = 0x100 };
 
 struct export_args {
 	bool list, json;
 	const char *what;
+	const char **next_dir; /* in export_source.state_dirs */
 };
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -32,6 +36,14 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	struct export_args *args = state->input;
 
 	switch (key) {
+	case OPT_OBJECTS:
+		if (access(PATH_JOIN(arg, "fs"), R_OK) < 0)
+			usage_error(state,
+				    "--objects %s: its folder fs cannot be read: name a state "
+				    "directory or an added disk",
+				    arg);
+		*args->next_dir++ = arg;
+		return 0;
 	case ARGP_KEY_ARG:
 		if (args->what)
 			usage_error(state,
@@ -120,7 +132,8 @@ static int list(const char *state_dir, bool json)
 
 /* ---- one replica ---- */
 
-static int find_replica(const char *state_dir, const char *name, char ret_dir[PATH_MAX])
+static int find_replica(const char *state_dir, const char *name, uint32_t *ret_fs,
+			char ret_dir[PATH_MAX])
 {
 	_cleanup_config_ const struct config *c = NULL;
 	const struct config_fs *fs;
@@ -143,6 +156,7 @@ static int find_replica(const char *state_dir, const char *name, char ret_dir[PA
 			    fs->name);
 		return -ENODATA;
 	}
+	*ret_fs = fs->id;
 	if (node_identity_load(state_dir, &id) < 0 || config_fs_in_sync(fs, id.id))
 		return 0;
 	if (stop_note_has(state_dir, fs->id))
@@ -153,6 +167,13 @@ static int find_replica(const char *state_dir, const char *name, char ret_dir[PA
 			    "without it, so another node may have later changes\n",
 			    fs->name);
 	return 0;
+}
+
+static uint32_t id_of_dir(const char *dir)
+{
+	char path[PATH_MAX];
+
+	return realpath(dir, path) ? (uint32_t)strtoul(strrchr(path, '/') + 1, NULL, 10) : 0;
 }
 
 /* Returns its wait status. A signal that would end this program ends the child instead. */
@@ -169,7 +190,7 @@ static int wait_for(pid_t child, const sigset_t *signals)
 }
 
 /* The child's temporary files are removed here, so that none stay when it is interrupted. */
-static int run_child(const char *dir)
+static int run_child(const struct export_source *source)
 {
 	_cleanup_free_ char *scratch = file_join(store_readonly_tmpdir(), "cfs-export.XXXXXX");
 	sigset_t signals, before;
@@ -184,7 +205,7 @@ static int run_child(const char *dir)
 	signal(SIGCHLD, SIG_DFL);
 	sigprocmask(SIG_BLOCK, &signals, &before);
 	if (!scratch || !mkdtemp(scratch)) {
-		replica_explain("export", dir, -errno);
+		replica_explain("export", source->dir, -errno);
 		return 1;
 	}
 	child = fork();
@@ -192,7 +213,7 @@ static int run_child(const char *dir)
 		prctl(PR_SET_PDEATHSIG, SIGKILL);
 		sigprocmask(SIG_SETMASK, &before, NULL);
 		setenv("TMPDIR", scratch, 1);
-		_exit(export_replica(dir));
+		_exit(export_replica(source));
 	}
 	if (child < 0)
 		print_error("cfs export: cannot start a process: %s\n", strerror(errno));
@@ -206,16 +227,23 @@ static int run_child(const char *dir)
 
 int cmd_export(int argc, char **argv)
 {
+	_cleanup_free_ const char **dirs = (const char **)calloc((size_t)argc + 2, sizeof(*dirs));
 	struct export_args args = { 0 };
 	const struct cli_option options[] = {
 		{ "list", 'l', NULL, 0, "list this node's replicas and their state",
 		  .flag = &args.list },
 		{ "json", 'j', NULL, 0, "print that list as JSON", .flag = &args.json },
+		{ "objects", OPT_OBJECTS, "DIR", 0,
+		  "also look for spread files' parts in this state directory or disk", 0 },
 		{ 0 },
 	};
 	const char *state_dir;
-	char dir[PATH_MAX];
+	char dir[PATH_MAX], above[PATH_MAX + 8];
+	struct export_source source = { .dir = dir, .state_dirs = dirs };
 
+	if (!dirs)
+		abort();
+	args.next_dir = dirs + 1;
 	cli_parse(argc, argv, options, parse,
 		  "Writes the files of one replica on this machine to standard output, as a tar "
 		  "archive. Needs no cluster. Stop cfsd first.\v"
@@ -225,9 +253,14 @@ int cmd_export(int argc, char **argv)
 	state_dir = state_dir_choose(NULL);
 	if (args.list)
 		return list(state_dir, args.json);
-	if (args.what && strchr(args.what, '/'))
+	if (args.what && strchr(args.what, '/')) {
 		snprintf(dir, sizeof(dir), "%s", args.what);
-	else if (find_replica(state_dir, args.what, dir) < 0)
+		snprintf(above, sizeof(above), "%s/../..", dir);
+		source.fs = id_of_dir(dir);
+		state_dir = above;
+	} else if (find_replica(state_dir, args.what, &source.fs, dir) < 0) {
 		return 1;
-	return run_child(dir);
+	}
+	dirs[0] = state_dir;
+	return run_child(&source);
 }

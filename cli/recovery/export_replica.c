@@ -6,17 +6,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "cfsd/store/damage.h"
 #include "cfsd/readonly/store_readonly.h"
 #include "cli/lib/args.h"
 #include "cli/lib/units.h"
+#include "cli/recovery/export_objects.h"
 #include "cli/recovery/export_walk.h"
 #include "cli/recovery/replica.h"
 #include "common/clock.h"
 #include "common/escape.h"
-#include "common/file_tree.h"
 #include "fs/inode/blocks.h"
 
 enum { TERMINAL_PROGRESS_MS = 2000, LOG_PROGRESS_MS = 30000 };
@@ -133,16 +134,38 @@ static int report_result(const struct export *x)
 	return x->nr_damaged ? 1 : 0;
 }
 
-static int write_archive(const char *dir, const char *state_dir, struct export *x)
+static int write_files(const struct export_source *source, const struct config *c, struct export *x)
 {
+	const struct config_fs *fs = c ? config_fs_by_id(c, source->fs) : NULL;
+	struct export_objects *objects = export_objects_new(source->state_dirs, c);
+	int r;
+
+	if (!objects)
+		return -ENOMEM;
+	r = replica_repair_maps(x->store, source->dir, fs && fs->spread == SPREAD_ON);
+	if (r < 0)
+		export_damage(x, source->dir, "large files cannot be checked for lost parts: %s",
+			      strerror(-r));
+	x->view = *store_view(x->store);
+	x->view.fetch = export_objects_fetch;
+	x->view.fetcher = objects;
+	r = export_walk(x, c, source->state_dirs[0]);
+	export_objects_report(objects);
+	export_objects_free(objects);
+	return r;
+}
+
+static int write_archive(const struct export_source *source, struct export *x)
+{
+	const char *dir = source->dir;
 	_cleanup_config_ const struct config *c = NULL;
 	int r = export_tar_begin(x, stdout), ended;
 
-	/* It only tells of the filesystems inside this one. */
-	config_file_load(state_dir, &c);
+	/* The export can do without it. */
+	config_file_load(source->state_dirs[0], &c);
 	report_state(x, dir);
 	if (!r)
-		r = export_walk(x, c, state_dir);
+		r = write_files(source, c, x);
 	if (store_damage(x->store)->uncertain.ino || store_damage(x->store)->undecided.ino)
 		export_note(dir,
 			    "some blocks differ from their checksums, and are exported as they "
@@ -153,7 +176,7 @@ static int write_archive(const char *dir, const char *state_dir, struct export *
 	return r < 0 || ended < 0 || sync_output() < 0 ? 1 : report_result(x);
 }
 
-static int open_and_write(const char *dir, const char *state_dir)
+static int open_and_write(const struct export_source *source)
 {
 	struct progress p = { .interval_ms = isatty(STDERR_FILENO) ? TERMINAL_PROGRESS_MS :
 								     LOG_PROGRESS_MS };
@@ -161,18 +184,18 @@ static int open_and_write(const char *dir, const char *state_dir)
 	struct store_readonly replica = { 0 };
 	int status = 1;
 
-	if (open_replica(dir, &p, &replica) == 0) {
+	if (open_replica(source->dir, &p, &replica) == 0) {
 		x.store = replica.store;
 		p.next_ms = monotonic_ms() + p.interval_ms;
-		status = write_archive(dir, state_dir, &x);
+		status = write_archive(source, &x);
 	}
 	store_readonly_close(&replica);
 	return status;
 }
 
-int export_replica(const char *dir)
+int export_replica(const struct export_source *source)
 {
-	_cleanup_free_ char *state_dir = NULL;
+	struct rlimit files;
 
 	if (isatty(STDOUT_FILENO)) {
 		print_error("cfs export: will not write an archive to a terminal: redirect it to a "
@@ -180,8 +203,11 @@ int export_replica(const char *dir)
 		return EXIT_USAGE;
 	}
 	signal(SIGPIPE, SIG_IGN);
-	state_dir = file_join(dir, "../..");
-	if (!state_dir || replica_lock("export", state_dir, true) < 0)
-		return 1;
-	return open_and_write(dir, state_dir);
+	/* Each open data volume keeps many descriptors. */
+	if (!getrlimit(RLIMIT_NOFILE, &files))
+		setrlimit(RLIMIT_NOFILE, &(struct rlimit){ files.rlim_max, files.rlim_max });
+	for (const char **dir = source->state_dirs; *dir; dir++)
+		if (replica_lock("export", *dir, true) < 0)
+			return 1;
+	return open_and_write(source);
 }

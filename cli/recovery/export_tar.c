@@ -13,6 +13,7 @@
 #include "common/escape.h"
 #include "common/nsec.h"
 #include "fs/inode/blocks.h"
+#include "fs/objects/map.h"
 #include "fs/ops/content.h"
 
 enum { PIECE = 1 << 20 };
@@ -48,7 +49,7 @@ static int seek(const struct export *x, const struct inode *in, uint64_t off, bo
 	uint64_t head = in->layout == INODE_FILE ? 0 : CONTENT_HEAD;
 	int r;
 
-	if (in->flags & INODE_COUNTED)
+	if (in->flags & INODE_COUNTED || map_overlaps(view, in->ino, 0, in->size))
 		return blocks_seek(view, in, off, hole, ret_off);
 	*ret_off = MAX(off, hole ? head : 0);
 	if (!hole && off < head)
@@ -108,7 +109,7 @@ static void report_lost(struct export *x, const char *path, struct pax_extent *l
 static void read_piece(struct export *x, const char *path, const struct inode *in,
 		       struct pax_extent piece, struct pax_extent *lost)
 {
-	struct op_env env = { .view = store_view(x->store) };
+	struct op_env env = { .view = &x->view };
 
 	if (content_read(&env, in, x->buf, piece.end - piece.off, piece.off) == 0)
 		return;
@@ -155,6 +156,7 @@ static void note_short_backing_file(struct export *x, const char *path, const st
 	uint64_t first_unrecorded = store_lengths(x->store)->next_adopted, length;
 
 	if (!first_unrecorded || in->ino < first_unrecorded || in->layout == INODE_INLINE ||
+	    map_overlaps(&x->view, in->ino, 0, in->size) ||
 	    data_length(store_data(x->store), in->ino, &length) < 0)
 		return;
 	if (!(in->flags & INODE_COUNTED))

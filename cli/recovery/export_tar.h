@@ -13,6 +13,7 @@ struct export
 	struct store *store;
 	void (*progress)(struct export *x); /* called after each piece of work */
 	void *ctx;
+	struct fs_view view; /* of the store, with its objects */
 	uint64_t nr_entries, nr_bytes, nr_flagged, nr_damaged; /* so far */
 
 	FILE *out;
@@ -24,7 +25,7 @@ struct export
  * cannot be written. Damage in the replica is no such error: it is reported and counted.
  */
 
-/* The caller has set the first three fields of X. */
+/* The caller has set the first four fields of X. */
 int export_tar_begin(struct export *x, FILE *out);
 /* FIRST_PATH: the name under which the inode is in the stream already, or NULL. 1: it is left out.
  */

@@ -5,7 +5,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/recovery/lost_files.h"
+#include "cluster/config/config_recover.h"
 #include "cluster/identity/recovery.h"
+#include "common/escape.h"
 
 static void print_nodes(const struct recover_plan *plan)
 {
@@ -81,6 +84,80 @@ static void print_replica(const struct recover_plan *plan, const struct config_f
 		print_better_replicas(plan, fs);
 }
 
+/* ---- spread files ---- */
+
+struct local_volume {
+	const struct recover_plan *plan;
+	struct store_readonly replica;
+};
+
+static const struct fs_view *open_volume(void *ctx, uint32_t id)
+{
+	struct local_volume *v = ctx;
+	const struct config_fs *fs = config_fs_by_id(v->plan->recovered, id);
+
+	store_readonly_close(&v->replica);
+	if (!fs || config_recover_starts_empty(fs) ||
+	    replica_open("recover", v->plan->node.state_dir, id, &v->replica) < 0)
+		return NULL;
+	return store_view(v->replica.store);
+}
+
+static void print_path(void *ctx, const char *path)
+{
+	(void)ctx;
+	printf("    LACKS A PART: %s\n", ESCAPED_PATH(path));
+}
+
+static void print_lost_files(const struct recover_plan *plan, const struct config_fs *fs)
+{
+	struct local_volume volume = { plan };
+	struct lost_files lf = { fs->id, NULL, open_volume, print_path, &volume };
+	struct store_readonly replica = { 0 };
+	int r = replica_open("recover", plan->node.state_dir, fs->id, &replica);
+
+	if (!r) {
+		lf.view = store_view(replica.store);
+		r = lost_files_find(&lf);
+	}
+	if (r < 0 || replica_state_of(replica.store) == REPLICA_DAMAGED)
+		printf("    Afterwards, cfs fs lost-files %s names all files that lack a part.\n",
+		       fs->name);
+	else if (lf.nr_nameless)
+		printf("    Snapshots or removed files lack parts.\n");
+	store_readonly_close(&volume.replica);
+	store_readonly_close(&replica);
+}
+
+static void print_volumes(const struct recover_plan *plan)
+{
+	const struct config *old = plan->node.config;
+	char holders[REPLICA_HOLDERS_SIZE];
+	size_t nr = 0;
+
+	for (size_t i = 0; i < old->nr_fs; i++) {
+		const struct config_fs *fs = &old->fs[i];
+		const bool is_usable = plan->replicas[i] > REPLICA_DAMAGED;
+
+		if (!fs->is_data || (is_usable && config_fs_in_sync(fs, plan->node.id.id)))
+			continue;
+		if (!nr++)
+			printf("\nThese data volumes hold parts of spread files:\n");
+		printf("  fs/%u: %s here; it was in sync on %s\n", fs->id,
+		       !is_usable ? replica_state_name(plan->replicas[i]) :
+		       config_fs_is_member(fs, plan->node.id.id) ? "stale" :
+								   "a copy",
+		       replica_holders(old, fs, holders));
+	}
+	if (nr)
+		printf("What is not here is LOST. To keep it, first stop cfsd on such a node, and "
+		       "copy that directory\n"
+		       "from its state directory or disk to %s/fs.\n",
+		       plan->node.state_dir);
+}
+
+/* ---- the whole plan ---- */
+
 static void print_filesystems(const struct recover_plan *plan)
 {
 	const struct config *old = plan->node.config;
@@ -88,7 +165,12 @@ static void print_filesystems(const struct recover_plan *plan)
 	for (size_t i = 0; i < old->nr_fs; i++) {
 		const struct config_fs *fs = &plan->recovered->fs[i];
 
+		if (fs->is_data)
+			continue;
 		print_replica(plan, &old->fs[i], plan->replicas[i], &plan->ages[i]);
+		if (fs->copies && !config_recover_starts_empty(fs) &&
+		    config_recover_has_objects(old))
+			print_lost_files(plan, fs);
 		if (strcmp(fs->parent, old->fs[i].parent) != 0)
 			printf("    It was inside %s. Attach it again with cfs fs create %s --at "
 			       "PATH\n",
@@ -130,6 +212,7 @@ void recover_plan_print(const struct recover_plan *plan)
 	print_nodes(plan);
 	printf("\nThe filesystems continue from the replicas on %s:\n", id->name);
 	print_filesystems(plan);
+	print_volumes(plan);
 	if (self->use != NODE_STORES)
 		printf("\n%s is marked as %s, and will store files again.\n", id->name,
 		       node_use_name(self->use));

@@ -10,7 +10,10 @@
 
 #include "cfsd/store/copy_state.h"
 #include "cfsd/readonly/store_readonly.h"
+#include "cfsd/repair/map_repair.h"
+#include "cli/lib/lookup.h"
 #include "cluster/identity/disk_table.h"
+#include "cluster/identity/origin.h"
 #include "common/escape.h"
 #include "fs/inode/inode.h"
 
@@ -21,6 +24,16 @@ const char *replica_date(time_t when, char buf[REPLICA_DATE_SIZE])
 	if (!when || !gmtime_r(&when, &tm) ||
 	    !strftime(buf, REPLICA_DATE_SIZE, "%Y-%m-%d %H:%M:%S UTC", &tm))
 		return "unknown";
+	return buf;
+}
+
+const char *replica_holders(const struct config *c, const struct config_fs *fs,
+			    char buf[REPLICA_HOLDERS_SIZE])
+{
+	char *end = stpcpy(buf, "");
+
+	for (size_t i = 0; i < fs->nr_in_sync; i++)
+		end = stpcpy(stpcpy(end, i ? " or " : ""), node_name_of(c, fs->in_sync[i]));
 	return buf;
 }
 
@@ -66,6 +79,31 @@ int replica_dir(const char *verb, const char *state_dir, uint32_t fs, char ret_d
 			    "use another node\n",
 			    verb, ret_dir, disk_error_text(r));
 	return r < 0 ? -ENODATA : 0;
+}
+
+int replica_repair_maps(struct store *store, const char *dir, bool spreads)
+{
+	const enum replica_state state = replica_state_of(store);
+	int r = state == REPLICA_INCOMPLETE ? copy_state_note_repaired(store_meta(store)) : 0;
+
+	if (!r && (state == REPLICA_INCOMPLETE || copy_state_is_repaired(store)))
+		r = map_repair(store, dir, spreads);
+	if (!r && state != REPLICA_INTACT && origin_is_elsewhere(dir))
+		r = map_repair_copied(store, dir, spreads);
+	return r < 0 ? r : 0;
+}
+
+int replica_open(const char *verb, const char *state_dir, uint32_t fs,
+		 struct store_readonly *ret_replica)
+{
+	char dir[PATH_MAX];
+	int r = replica_dir(verb, state_dir, fs, dir);
+
+	if (r < 0)
+		return r;
+	r = store_readonly_open(dir, STORE_AS_IS, ret_replica);
+	return r == -EIO || r == -EBADMSG ? store_readonly_open(dir, STORE_REPAIRED, ret_replica) :
+					    r;
 }
 
 void replica_explain(const char *verb, const char *dir, int err)

@@ -6,7 +6,8 @@
 #include <limits.h>
 #include <time.h>
 
-#include "cfsd/store/store.h"
+#include "cfsd/readonly/store_readonly.h"
+#include "cluster/config/config.h"
 
 enum replica_state {
 	REPLICA_ABSENT,
@@ -22,10 +23,13 @@ struct replica_age {
 	struct wire_logpos position;
 };
 
-enum { REPLICA_DATE_SIZE = 32 };
+enum { REPLICA_DATE_SIZE = 32, REPLICA_HOLDERS_SIZE = CONFIG_MEMBERS_MAX * (CONFIG_NAME_MAX + 4) };
 
 /* In UTC, so that the dates of two nodes can be compared. "unknown" for 0. */
 const char *replica_date(time_t when, char buf[REPLICA_DATE_SIZE]);
+/* The nodes with an in-sync replica, as in "node1 or node2". */
+const char *replica_holders(const struct config *c, const struct config_fs *fs,
+			    char buf[REPLICA_HOLDERS_SIZE]);
 /* One word, for listings. */
 const char *replica_state_name(enum replica_state state);
 enum replica_state replica_state_of(struct store *store);
@@ -35,6 +39,11 @@ int replica_dir(const char *verb, const char *state_dir, uint32_t fs, char ret_d
 /* An enum replica_state, or -errno with the reason on stderr. */
 int replica_examine(const char *verb, const char *state_dir, uint32_t fs,
 		    struct replica_age *ret_age);
+/* Opens the replica of FS to read it, with a repair if need be. 0 or -errno. */
+int replica_open(const char *verb, const char *state_dir, uint32_t fs,
+		 struct store_readonly *ret_replica);
+/* Makes the ranges give EIO that a map has lost, as cfsd would before it serves the replica. */
+int replica_repair_maps(struct store *store, const char *dir, bool spreads);
 /* Says on stderr why store_readonly_open() failed for DIR. */
 void replica_explain(const char *verb, const char *dir, int err);
 

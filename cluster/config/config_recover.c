@@ -3,12 +3,14 @@
 
 #include <errno.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "cluster/config/config_address.h"
 #include "cluster/config/config_job.h"
 #include "cluster/config/config_keys.h"
 #include "cluster/config/config_pair.h"
 #include "cluster/config/config_tier.h"
+#include "cluster/config/junction.h"
 #include "common/cleanup.h"
 
 /* A server makes a filesystem only at this epoch. */
@@ -48,11 +50,33 @@ static void place_on(struct config_fs *fs, uint32_t node)
 	fs->stale_epoch = fs->epoch;
 }
 
+bool config_recover_has_objects(const struct config *c)
+{
+	for (size_t i = 0; i < c->nr_fs; i++)
+		if (c->fs[i].is_data || c->fs[i].spread == SPREAD_ON)
+			return true;
+	return c->nr_tiers;
+}
+
+/*
+ * The old nodes may have made filesystems that the survivor never heard of. A new one
+ * with such an id would sweep their objects. As destroyed ones they keep them until the root's loss
+ * is acknowledged.
+ */
+static void skip_ids(struct config *c)
+{
+	for (size_t i = 0; i < c->nr_fs; i++)
+		if (!c->fs[i].is_data)
+			c->last_fs_id = MAX(c->last_fs_id, c->fs[i].id);
+	c->last_fs_id += JUNCTION_TAGS;
+}
+
 /* Destroying it would leave a junction in its parent that nobody can remove. */
 static void start_empty(struct config *c, struct config_fs *fs)
 {
 	fs->epoch = FIRST_EPOCH;
-	fs->stale_epoch = 0;
+	fs->stale_epoch = !fs->is_data && config_recover_has_objects(c) ? CONFIG_RECOVER_EMPTIED :
+									  0;
 	for (size_t i = 0; i < c->nr_fs; i++)
 		if (!strcmp(c->fs[i].parent, fs->name))
 			strcpy(c->fs[i].parent, CONFIG_NO_PARENT);
@@ -86,12 +110,14 @@ int config_recover(const struct config *old, uint32_t survivor, const uint32_t *
 			continue;
 		place_on(fs, survivor);
 		if (is_held(held, nr_held, fs->id))
-			has_files = true;
+			has_files |= !fs->is_data;
 		else
 			start_empty(c, fs);
 	}
 	if (!has_files)
 		return -ENODATA;
+	if (config_recover_has_objects(c))
+		skip_ids(c);
 	*ret_config = TAKE_PTR(c);
 	return 0;
 }

@@ -11,6 +11,8 @@
  */
 #define CONFIG_RECOVER_VERSIONS (UINT64_C(1) << 32)
 #define CONFIG_RECOVER_EPOCHS (UINT64_C(1) << 20)
+/* The stale_epoch of a filesystem that has started empty while its objects may still exist. */
+#define CONFIG_RECOVER_EMPTIED 1
 
 /*
  * Makes a configuration from OLD in which SURVIVOR is the only node, and all others count as
@@ -26,6 +28,8 @@
 int config_recover(const struct config *old, uint32_t survivor, const uint32_t *held,
 		   size_t nr_held, struct config **ret_config);
 
+/* May filesystems of C have objects? */
+bool config_recover_has_objects(const struct config *c);
 /* Of a result of config_recover(): the filesystem is to be made anew, without files. */
 bool config_recover_starts_empty(const struct config_fs *fs);
 

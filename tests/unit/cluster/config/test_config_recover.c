@@ -159,3 +159,12 @@ Test(config_recover, the_format_and_the_settings_stay)
 	cr_assert_eq(decoded->level, old->level);
 	cr_assert_eq(decoded->pid_bits, old->pid_bits);
 }
+
+Test(config_recover, objects_that_the_survivor_cannot_account_for_are_not_swept)
+{
+	old->fs[INNER - 1].is_data = true;
+	cr_assert_eq(RECOVER(INNER), -ENODATA);
+	cr_assert_eq(RECOVER(ROOT, INNER), 0);
+	cr_assert_eq(config_fs_by_id(c, HOME)->stale_epoch, CONFIG_RECOVER_EMPTIED);
+	cr_assert_geq(c->last_fs_id, NAS + CONFIG_FS_MAX);
+}

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* cfs fs lost-files */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "cli/fs/fs.h"
+#include "cli/lib/integrity.h"
+#include "cli/recovery/lost_files.h"
+#include "cli/recovery/remote_keys.h"
+#include "common/escape.h"
+#include "fs/inode/inode.h"
+
+static const struct fs_view *open_volume(void *ctx, uint32_t id)
+{
+	struct remote_keys *volume = ctx;
+	VIEW_VALUE(root);
+
+	remote_keys_init(volume, volume->node, id);
+	if (!config_fs_by_id(volume->node->config, id) && !fs_refresh(volume->node) &&
+	    !config_fs_by_id(volume->node->config, id))
+		return NULL;
+	if (!view_get(&volume->view, KEY_INODE(INODE_ROOT), &root))
+		return &volume->view;
+	print_error("cfs fs: data volume %" PRIu32
+		    " is not served, so its files are listed too: see cfs status\n",
+		    id);
+	return NULL;
+}
+
+static void print_path(void *ctx, const char *path)
+{
+	(void)ctx;
+	puts(ESCAPED_PATH(path));
+}
+
+int fs_lost_files(struct cli_node *n, const struct fs_args *a)
+{
+	const struct config_fs *fs = fs_find_own(n, a->words[0]);
+	struct remote_keys keys = { 0 }, volume = { .node = n };
+	struct lost_files lf = { fs ? fs->id : 0, &keys.view, open_volume, print_path, &volume };
+	int r;
+
+	if (!fs)
+		return 1;
+	remote_keys_init(&keys, n, fs->id);
+	r = n->config->level < CONFIG_SPREAD_LEVEL ? 0 : lost_files_find(&lf);
+	fflush(stdout);
+	if (r < 0)
+		print_error("cfs fs: the list is incomplete, because a server %s: see cfs status\n",
+			    integrity_err_text(r));
+	else if (lf.nr_nameless)
+		print_error("cfs fs: snapshots or removed files lack parts\n");
+	return r < 0 || lf.nr_named || lf.nr_nameless;
+}

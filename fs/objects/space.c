@@ -129,8 +129,10 @@ static uint32_t load_of(const struct volume_space *s, uint32_t node)
 /* Data never goes from several disks to a single one. */
 static bool is_protected(const struct config_fs *volume, const struct config_fs *fs)
 {
+	const bool stays_on_node = fs->nr_members == 1 && fs->members[0] == volume->server;
+
 	return space_is_volume_of(volume, fs) && volume->server &&
-	       volume->nr_in_sync >= MIN(fs->copies, 2);
+	       volume->nr_in_sync >= MIN(fs->copies, stays_on_node ? 1 : 2);
 }
 
 /* Low for idle nodes and empty disks; 0 if the volume cannot take the object. */

@@ -7,6 +7,7 @@
 
 #include "cfsd/objects/fetch.h"
 #include "cfsd/objects/job.h"
+#include "cluster/config/config_tier.h"
 #include "common/nsec.h"
 #include "fs/objects/cache.h"
 #include "fs/objects/catalog.h"
@@ -176,6 +177,7 @@ static void take_used(struct volume *v)
 
 static void scan_objects(struct volume *v)
 {
+	const struct config_tier *tier = config_tier_by_id(v->svc->config, job_settings(v)->tier);
 	struct relocation *s = &v->serving->objects.relocation;
 	VIEW_SCAN(scan, store_view(v->store), &s->pass.next, VIEW_SAME_KIND);
 	struct catalog_entry entry;
@@ -186,7 +188,7 @@ static void scan_objects(struct volume *v)
 
 		if (catalog_decode(scan.at.val, scan.at.vlen, &entry) < 0)
 			continue;
-		is_cold = job_settings(v)->tier && unused_s(&entry) > cold_after_s(v);
+		is_cold = tier && !tier->is_read_only && unused_s(&entry) > cold_after_s(v);
 		if (relocation_is_misplaced(v, entry.object.place) ||
 		    (is_cold && !(entry.object.place & PLACE_TIER)))
 			begin_job(v, &entry.object, is_cold);

@@ -44,6 +44,7 @@ nav:
       - Snapshots: snapshots.md
       - Disks: disks.md
       - Spreading: spreading.md
+      - Tiers: tiers.md
       - Checksums and scrubs: scrub.md
       - InfiniBand and RoCE: rdma.md
       - Upgrading: upgrading.md

@@ -30,6 +30,7 @@
 #include "cfsd/facts.h"
 #include "cfsd/outdated_mounts.h"
 #include "cfsd/store/reading.h"
+#include "cfsd/tier_service.h"
 #include "cluster/identity/stop_note.h"
 #include "cluster/local/job_lease.h"
 #include "cluster/local/pid_max.h"
@@ -63,6 +64,7 @@ struct program {
 	struct child *migrated, *publisher, *exitwatch;
 	struct facts facts;
 	struct disk_service disks;
+	struct tier_service tiers;
 	struct event_log events;
 	struct keepers keepers;
 	struct launcher *vips;
@@ -391,6 +393,7 @@ static void on_configured(struct cfsd *cfsd)
 	keepers_follow(&((struct program *)cfsd)->keepers, cfsd->config);
 	launcher_follow(((struct program *)cfsd)->vips, cfsd->config);
 	reporter_follow(&((struct program *)cfsd)->reporter);
+	tier_service_configured(&((struct program *)cfsd)->tiers);
 }
 
 /* ---- stop ---- */
@@ -425,6 +428,7 @@ static void on_leaving(struct cfsd *cfsd)
 	child_stop(d->exitwatch);
 	facts_release(&d->facts);
 	disk_service_release(&d->disks);
+	tier_service_release(&d->tiers);
 	event_log_release(&d->events);
 	keepers_release(&d->keepers);
 	launcher_free(d->vips);
@@ -541,7 +545,8 @@ static int run(struct program *d)
 	d->cfsd.socket_dir = RPC_LOCAL_DIR;
 	d->cfsd.witness_dir = RPC_LOCAL_DIR "/replicas";
 	note_failed(d, stop_note_remove(d->cfsd.state_dir));
-	r = disk_admin_start(d->cfsd.disks) ?: cfsd_start(&d->cfsd);
+	tier_service_init(&d->tiers, &d->cfsd);
+	r = disk_admin_start(d->cfsd.disks) ?: cfsd_start(&d->cfsd) ?: tier_service_start(&d->tiers);
 	if (!r)
 		r = start_processes(d);
 	if (r < 0)

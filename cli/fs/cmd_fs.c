@@ -82,7 +82,7 @@ static void check_copies(struct fs_args *a, const struct argp_state *state)
 static void check_set(struct fs_args *a, const struct argp_state *state)
 {
 	static const char usual[] = "use ack=copies or ack=node, copies=1 to 8, spread=on, off or auto, spread-after=TIME, "
-				    "or rate=SIZE (at least 1M), rate=none or rate=default";
+				    "tier=NAME|none, cold-after=TIME, or rate=SIZE (at least 1M), rate=none or rate=default";
 
 	for (unsigned i = 1; i < a->nr_words; i++)
 		if (!fs_setting_is_good(a->words[i]))

@@ -6,6 +6,7 @@
 
 #include "cli/fs/fs.h"
 #include "cli/fs/fs_spread.h"
+#include "cli/fs/fs_tier.h"
 #include "cli/lib/spread_mode.h"
 #include "cli/lib/units.h"
 #include "common/escape.h"
@@ -122,6 +123,8 @@ static const struct setting {
 	{ "rate=", parse_rate, set_rate },
 	{ "spread=", spread_mode_parse, fs_spread_set },
 	{ "spread-after=", fs_spread_after_parse, fs_spread_after_set },
+	{ "tier=", fs_tier_parse, fs_tier_set },
+	{ "cold-after=", fs_cold_after_parse, fs_cold_after_set },
 	{ 0 },
 };
 

@@ -36,6 +36,8 @@ static const char *remedy_for(const char *kind)
 	if (strcmp(kind, "network") == 0)
 		return "Check the links and firewalls of that network. If an address has changed, "
 		       "run cfs up --address on that node.";
+	if (strcmp(kind, "tier") == 0)
+		return "cfs tier set changes a tier's address and credentials.";
 	if (strcmp(kind, "job_down") == 0)
 		return "cfs job list says why.";
 	return "cfs status and cfs fs list give cause and remedy.";

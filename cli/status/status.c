@@ -9,6 +9,7 @@
 #include "cli/lib/reach.h"
 #include "cli/status/disks.h"
 #include "cli/status/latencies.h"
+#include "cli/status/tiers.h"
 #include "cli/status/transports.h"
 #include "cluster/config/tree_shape.h"
 #include "common/cleanup.h"
@@ -64,6 +65,7 @@ static int ask_storage(const struct cli_node *n, struct status *s)
 		return -ENOMEM;
 	for (size_t i = 0; i < c->nr_nodes; i++)
 		node_errs[i] = known_obstacle(s, n->id.id, i);
+	s->tier_problems = tiers_ask_problems(n, c, node_errs);
 	for (size_t i = 0; i < c->nr_fs; i++)
 		s->integrity[i].fs = c->fs[i].copies ? c->fs[i].id : 0;
 	return integrity_ask(n, c, node_errs, s->integrity, c->nr_fs) ?: ask_disks(n, s, node_errs);
@@ -207,6 +209,7 @@ void status_free_p(struct status **slot)
 	json_decref(s->shared);
 	json_decref(s->disks);
 	json_decref(s->transports);
+	json_decref(s->tier_problems);
 	json_decref(s->problems);
 	free(s);
 }

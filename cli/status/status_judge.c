@@ -129,6 +129,15 @@ static void judge_nodes(struct status *s)
 	}
 }
 
+static void judge_tiers(struct status *s)
+{
+	const json_t *text;
+	const char *name;
+
+	json_object_foreach(s->tier_problems, name, text)
+		report(s, STATUS_DEGRADED, "tier", "%s", json_string_value(text));
+}
+
 static void judge_disks(struct status *s)
 {
 	const json_t *disk;
@@ -274,6 +283,7 @@ void status_judge(struct status *s)
 	judge_restores(s);
 	judge_nodes(s);
 	judge_disks(s);
+	judge_tiers(s);
 	if (s->quorum)
 		judge_replicas(s);
 	judge_links(s);

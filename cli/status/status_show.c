@@ -9,6 +9,7 @@
 #include "cli/lib/json.h"
 #include "cli/lib/lookup.h"
 #include "cli/status/disks.h"
+#include "cli/status/tiers.h"
 #include "cli/status/status.h"
 #include "cli/status/transports.h"
 #include "cli/lib/units.h"
@@ -494,6 +495,7 @@ static void print_table(const struct status *s, bool is_short)
 	}
 	print_corosync(s);
 	disks_print_problems(s->disks);
+	tiers_print_problems(s->tier_problems);
 	print_filling(s, max_names);
 	print_full(s, max_names);
 	if (!s->quorum)

@@ -118,6 +118,8 @@ int apply_fs_set_spread(struct config *c, const struct cmd_fs_set_spread *cmd)
 
 	if (!r)
 		fs->spread = cmd->mode;
+	if (!r && fs->tier && config_fs_awaits_spread(fs))
+		fs->spread = SPREAD_ON;
 	return r;
 }
 

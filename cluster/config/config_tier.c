@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "cluster/config/config_apply.h"
+#include "cluster/config/config_spread.h"
 #include "common/array.h"
 #include "common/by_id.h"
 #include "common/bytes.h"
@@ -39,6 +40,14 @@ const char *config_tier_folder(const struct config_tier *t, char buf[TIER_FOLDER
 	snprintf(buf, TIER_FOLDER_MAX, "%s%scfs-%016" PRIx64 "/", t->prefix, *t->prefix ? "/" : "",
 		 t->folder);
 	return buf;
+}
+
+bool config_node_uses_tiers(const struct config *c, uint32_t node)
+{
+	for (size_t i = 0; i < c->nr_fs; i++)
+		if (c->fs[i].server == node && config_fs_takes_tier(&c->fs[i]))
+			return true;
+	return false;
 }
 
 /* ---- checks ---- */
@@ -206,7 +215,7 @@ static void assign(struct config_fs *fs, const struct config_tier *t)
 	fs->tier = t->id;
 	if (!fs->cold_after_s)
 		fs->cold_after_s = t->cold_after_s;
-	if (fs->spread == SPREAD_AUTO)
+	if (config_fs_awaits_spread(fs))
 		fs->spread = SPREAD_ON;
 }
 

@@ -29,7 +29,8 @@ struct config_tier {
 	bool is_default; /* New filesystems get it, */
 	uint32_t cold_after_s; /* with this time. */
 	bool is_read_only; /* since cfs recover: the original cluster may still need the objects */
-	uint64_t removal; /* It is being emptied, and this number names the attempt. 0: it is not. */
+	uint64_t
+		removal; /* It is being emptied, and this number names the attempt. 0: it is not. */
 };
 
 const struct config_tier *config_tier_by_id(const struct config *c, uint32_t id);
@@ -46,6 +47,9 @@ static inline bool config_fs_takes_tier(const struct config_fs *fs)
 {
 	return fs->copies && !fs->is_data;
 }
+
+/* Is it the primary of such a filesystem? */
+bool config_node_uses_tiers(const struct config *c, uint32_t node);
 
 void config_tier_encode(struct wire_writer *w, const struct config_tier *t);
 /* 0, or -EBADMSG, also for a tier with a fault. */

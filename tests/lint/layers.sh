@@ -19,14 +19,14 @@ cli: cfsd fuse procfs-cluster migrate vip shm fs cluster wire common
 	cli/quota cli/job cli/snapshot
 	cli/recovery
 	cli/process
-	cli/service cli/shm
+	cli/service cli/shm cli/tier
 	cli/cluster
 	cli/status
 	cli/lib
 	cli/grammar
 cfsd: fs cluster wire common
 	cfsd
-	cfsd/external
+	cfsd/external cfsd/tier
 	cfsd/service
 	cfsd/snapshot cfsd/objects
 	cfsd/quota

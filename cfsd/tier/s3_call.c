@@ -1,0 +1,203 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "cfsd/tier/s3_call.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+static bool is_object(const char *name)
+{
+	struct wire_object o;
+	uint32_t fs;
+
+	return object_name_parse(name, &fs, &o);
+}
+
+static int put_text(struct wire_writer *w, const char *text)
+{
+	return wire_put_bytes(w, text, strlen(text));
+}
+
+static int init_put(struct s3_call *c, struct wire_blob data)
+{
+	if (!is_object(c->name.text) || data.len > OBJECT_SIZE_MAX)
+		return -EINVAL;
+	if (wire_reserve(&c->body, data.len + SEAL_OVERHEAD) && data.len)
+		memcpy(c->body.buf + SEAL_HEAD, data.p, data.len);
+	return c->body.err;
+}
+
+static int init_delete(struct s3_call *c, struct wire_blob names)
+{
+	if (!names.len || names.len > OBJECT_NAMES_MAX * sizeof(c->name))
+		return -EINVAL;
+	wire_put_bytes(&c->names, names.p, names.len);
+	put_text(&c->body, "<Delete xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">");
+	while (names.len) {
+		const char *name = object_names_next(&names);
+
+		if (!name || !is_object(name))
+			return -EINVAL;
+		put_text(&c->body, "<Object><Key>");
+		put_text(&c->body, c->folder);
+		put_text(&c->body, name);
+		put_text(&c->body, "</Key></Object>");
+	}
+	return put_text(&c->body, "<Quiet>true</Quiet></Delete>") ?: c->names.err;
+}
+
+int s3_call_init(struct s3_call *c, const struct config_tier *t, const struct object_request *rq)
+{
+	*c = (struct s3_call){ .tier = *t, .verb = rq->verb, .name = rq->name };
+	config_tier_folder(t, c->folder);
+	if (rq->verb == OBJECT_LIST)
+		return 0;
+	if (rq->verb == OBJECT_GET)
+		return is_object(c->name.text) ? 0 : -EINVAL;
+	if (t->is_read_only)
+		return -EROFS;
+	return rq->verb == OBJECT_PUT ? init_put(c, rq->data) : init_delete(c, rq->data);
+}
+
+void s3_call_release(struct s3_call *c)
+{
+	wire_writer_release(&c->body);
+	wire_writer_release(&c->names);
+	wire_writer_release(&c->received);
+}
+
+/* ---- requests ---- */
+
+/* Without encoding-type, one foreign key with a control character would spoil the XML. */
+static int prepare_list(struct s3_call *c, const char *after, struct s3_request *rq)
+{
+	int r = *c->token ? s3_query_add(rq, "continuation-token", c->token) : 0;
+	char count[16];
+
+	c->names.len = 0;
+	snprintf(count, sizeof(count), "%d", OBJECT_NAMES_MAX);
+	r = r ?: s3_query_add(rq, "encoding-type", "url");
+	r = r ?: s3_query_add(rq, "list-type", "2");
+	r = r ?: s3_query_add(rq, "max-keys", count);
+	r = r ?: s3_query_add(rq, "prefix", c->folder);
+	return r || *c->token || !*c->name.text ? r : s3_query_add(rq, "start-after", after);
+}
+
+int s3_call_prepare(struct s3_call *c, struct s3_request *rq)
+{
+	const char *name = c->undeleted.len ? c->undeleted.p : c->name.text;
+	char key[S3_KEY_MAX];
+
+	c->received.len = 0;
+	*rq = (struct s3_request){ .method = c->undeleted.len ? "DELETE" : "GET" };
+	snprintf(key, sizeof(key), "%s%.59s", c->folder, name);
+	if (c->verb == OBJECT_LIST)
+		return prepare_list(c, key, rq);
+	if (c->verb == OBJECT_DELETE && !c->undeleted.len) {
+		rq->method = "POST";
+		rq->body = wire_blob_of(&c->body);
+		return s3_query_add(rq, "delete", "");
+	}
+	memcpy(rq->key, key, sizeof(key));
+	if (c->verb != OBJECT_PUT)
+		return 0;
+	rq->method = "PUT";
+	rq->body = wire_blob_of(&c->body);
+	if (c->is_sealed)
+		return 0;
+	c->is_sealed = true;
+	return seal_close(c->tier.key, name, c->body.buf, c->body.len);
+}
+
+/* ---- replies ---- */
+
+enum s3_next s3_call_failed(struct s3_call *c, const char *what, struct s3_error error)
+{
+	c->outcome = (struct s3_outcome){ error.status };
+	snprintf(c->outcome.problem, sizeof(c->outcome.problem), "%s: %s", what, error.remedy);
+	return error.is_transient ? S3_RETRY : S3_DONE;
+}
+
+static enum s3_next refused(struct s3_call *c, long http_status, const char *code)
+{
+	char what[128];
+
+	snprintf(what, sizeof(what), "the service answers %ld %s", http_status,
+		 *code ? code : "without an S3 reply");
+	return s3_call_failed(c, what, s3_reply_judge(http_status, code));
+}
+
+/* The damage may have happened on the way. */
+static enum s3_next open_object(struct s3_call *c)
+{
+	struct wire_writer *w = &c->received;
+
+	c->outcome.status = seal_open(c->tier.key, c->name.text, w->buf, w->len);
+	if (c->outcome.status)
+		return S3_RETRY;
+	c->outcome.result = (struct wire_blob){ w->buf + SEAL_HEAD,
+						(uint32_t)(w->len - SEAL_OVERHEAD) };
+	return S3_DONE;
+}
+
+static void take_key(void *ctx, const char *key)
+{
+	struct s3_call *c = ctx;
+	const size_t skip = strlen(c->folder), size = sizeof(c->name);
+	const char *last = c->names.len ? (char *)c->names.buf + c->names.len - size : c->name.text;
+
+	if (c->verb != OBJECT_LIST || strncmp(key, c->folder, skip) != 0 || !is_object(key + skip))
+		return;
+	if (strcmp(key + skip, last) <= 0)
+		c->is_unsorted = true;
+	else if (c->names.len < OBJECT_NAMES_MAX * size)
+		wire_put_bytes(&c->names, key + skip, size);
+}
+
+/* A page may be empty, or have only foreign keys, while more follow. */
+static enum s3_next listed(struct s3_call *c, const struct s3_reply *reply)
+{
+	const bool goes_on = !c->names.len && reply->is_truncated;
+
+	if (c->is_unsorted || (goes_on && (!*reply->token || !strcmp(reply->token, c->token))))
+		return s3_call_failed(c, "the service does not list keys in order",
+				      (struct s3_error){ -EPROTO, false,
+							 "use a general purpose bucket" });
+	memcpy(c->token, reply->token, sizeof(c->token));
+	c->outcome = (struct s3_outcome){ c->names.err, wire_blob_of(&c->names) };
+	return goes_on ? S3_CONTINUE : S3_DONE;
+}
+
+enum s3_next s3_call_answered(struct s3_call *c, long http_status)
+{
+	struct s3_reply reply;
+	bool is_good, is_absent;
+
+	c->outcome = (struct s3_outcome){ 0 };
+	if (c->verb == OBJECT_GET && http_status == 200)
+		return open_object(c);
+	s3_reply_parse(wire_blob_of(&c->received), take_key, c, &reply);
+	is_good = http_status == 200 && !*reply.code;
+	is_absent = http_status == 404 && !strcmp(reply.code, "NoSuchKey");
+	if (c->verb == OBJECT_GET && is_absent) {
+		c->outcome.status = -ENOENT;
+		return S3_DONE;
+	}
+	/* The local copy goes after a put, so some web server's page must not pass for success. */
+	if (c->verb == OBJECT_PUT && is_good && !c->received.len)
+		return S3_DONE;
+	if (c->verb == OBJECT_LIST && is_good && reply.kind == S3_LISTING)
+		return listed(c, &reply);
+	if (c->undeleted.len && (is_good || is_absent || http_status == 204)) {
+		object_names_next(&c->undeleted);
+		return c->undeleted.len ? S3_CONTINUE : S3_DONE;
+	}
+	if (c->verb == OBJECT_DELETE && is_good && reply.kind == S3_DELETION)
+		return S3_DONE;
+	if (c->verb == OBJECT_DELETE && !c->undeleted.len &&
+	    (http_status == 405 || http_status == 501 || !strcmp(reply.code, "NotImplemented"))) {
+		c->undeleted = wire_blob_of(&c->names);
+		return S3_CONTINUE;
+	}
+	return refused(c, http_status, reply.code);
+}

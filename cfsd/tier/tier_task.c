@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "cfsd/tier/tier_task.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum step { END, PUT_LABEL, GET_LABEL, PUT_TEST, GET_TEST, LIST_TEST, DELETE_TEST, LIST, DELETE };
+
+static const enum step plans[NR_TIER_TASKS][6] = {
+	[TIER_TRY] = { PUT_TEST, GET_TEST, LIST_TEST, DELETE_TEST },
+	[TIER_LABEL] = { PUT_LABEL },
+	[TIER_FIND] = { GET_LABEL },
+	[TIER_VERIFY] = { GET_LABEL, PUT_TEST, GET_TEST, LIST_TEST, DELETE_TEST },
+	[TIER_PURGE] = { LIST, DELETE },
+};
+
+struct task {
+	struct s3_client *client;
+	struct tier_order order;
+	struct config_tier tier;
+	struct object_name test;
+	const enum step *step;
+};
+
+static void end(struct task *t, int status, const char *problem, bool has_more)
+{
+	t->order.done(t->order.ctx, status, &(struct msg_tier_task_rep){ problem, has_more });
+	free(t);
+}
+
+static void step_ended(void *ctx, const struct s3_outcome *outcome);
+
+/* PREVIOUS is the result of the step before. */
+static void start_step(struct task *t, struct wire_blob previous)
+{
+	const struct wire_object before_test = { .writer = t->order.tester };
+	const struct object_name label = object_name(0, &(struct wire_object){ 0 });
+	const struct wire_blob test = { &t->test, sizeof(t->test) };
+	const struct object_request requests[] = {
+		[PUT_LABEL] = { OBJECT_PUT, .name = label },
+		[GET_LABEL] = { OBJECT_GET, .name = label },
+		[PUT_TEST] = { OBJECT_PUT, .name = t->test, .data = test },
+		[GET_TEST] = { OBJECT_GET, .name = t->test },
+		[LIST_TEST] = { OBJECT_LIST, .name = object_name(0, &before_test) },
+		[DELETE_TEST] = { OBJECT_DELETE, .data = test },
+		[LIST] = { OBJECT_LIST },
+		[DELETE] = { OBJECT_DELETE, .data = previous },
+	};
+	const int r = s3_client_call(t->client, &t->tier, &requests[*t->step], step_ended, t);
+
+	if (r < 0)
+		end(t, r, "", false);
+}
+
+static const char *problem_of(const struct task *t, const struct s3_outcome *o)
+{
+	const bool is_lost = o->status == -ENOENT || o->status == -EIO;
+	const bool is_unlisted = *t->step == LIST_TEST && !o->status &&
+				 (!o->result.len || strcmp(o->result.p, t->test.text) != 0);
+
+	if (is_lost && *t->step == GET_LABEL)
+		return "the bucket lacks the tier's label: check the endpoint, and that nothing "
+		       "else deletes objects";
+	if (is_lost || is_unlisted)
+		return "the service does not give back what it has stored: check the endpoint";
+	return o->problem;
+}
+
+static void step_ended(void *ctx, const struct s3_outcome *outcome)
+{
+	struct task *t = ctx;
+	const char *problem = problem_of(t, outcome);
+	const enum step last = *t->step++;
+
+	if (*problem || outcome->status)
+		end(t, *problem ? 0 : outcome->status, problem, false);
+	else if (*t->step == END || (last == LIST && !outcome->result.len))
+		end(t, 0, "", last == DELETE);
+	else
+		start_step(t, outcome->result);
+}
+
+void tier_task_start(struct s3_client *client, const struct tier_order *order)
+{
+	const bool only_finds = order->task == TIER_VERIFY && order->tier->is_read_only;
+	const struct wire_object test = { .writer = order->tester, .number = 1 };
+	struct task *t = malloc(sizeof(*t));
+
+	if (!t) {
+		order->done(order->ctx, -ENOMEM, NULL);
+		return;
+	}
+	*t = (struct task){ client, *order, *order->tier, object_name(0, &test),
+			    plans[only_finds ? TIER_FIND : order->task] };
+	start_step(t, (struct wire_blob){ 0 });
+}

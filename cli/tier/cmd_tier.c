@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The command line of cfs tier. */
+#include <string.h>
+
+#include "cli/lib/args.h"
+#include "cli/lib/cmd.h"
+#include "cli/lib/quantity.h"
+#include "cli/tier/tier.h"
+
+enum {
+	OPT_ENDPOINT = 256,
+	OPT_REGION,
+	OPT_VIRTUAL_HOST,
+	OPT_CREDENTIALS,
+	OPT_COLD_AFTER,
+	OPT_DEFAULT,
+	OPT_NO_DEFAULT,
+	OPT_CLAIM,
+	OPT_FORCE,
+	OPT_NO_WAIT,
+};
+
+static bool is(const struct tier_args *a, const char *subcommand)
+{
+	return !strcmp(a->subcommand ?: "list", subcommand);
+}
+
+static void check(const struct tier_args *a, const struct argp_state *state)
+{
+	const bool has_setting = a->endpoint || a->region || a->virtual_host || a->credentials ||
+				 a->cold_after_s || a->is_default || a->no_default || a->claim;
+
+	if (!is(a, "list") && !a->name)
+		argp_error(state, "the tier's name is missing");
+	if (is(a, "add") && !a->url)
+		argp_error(state, "give a name and s3://BUCKET[/PREFIX]");
+	if (is(a, "set") && !has_setting)
+		argp_error(state, "give an option that says what to change");
+	if (a->is_default && a->no_default)
+		argp_error(state, "give either --default or --no-default");
+}
+
+static error_t parse(int key, char *arg, struct argp_state *state)
+{
+	struct tier_args *a = state->input;
+
+	if (key == OPT_COLD_AFTER)
+		a->cold_after_s = (uint32_t)quantity_time(state, "--cold-after", arg, 0);
+	else if (key == ARGP_KEY_ARG && !a->subcommand)
+		a->subcommand = arg;
+	else if (key == ARGP_KEY_ARG && !a->name && !is(a, "list"))
+		a->name = arg;
+	else if (key == ARGP_KEY_ARG && !a->url && is(a, "add"))
+		a->url = arg;
+	else if (key == ARGP_KEY_END)
+		check(a, state);
+	else
+		return ARGP_ERR_UNKNOWN;
+	return 0;
+}
+
+int cmd_tier(int argc, char **argv)
+{
+	struct tier_args a = { 0 };
+	const struct cli_option options[] = {
+		{ "endpoint", OPT_ENDPOINT, "URL", 0, "The service [Amazon S3 in the region]",
+		  .text = &a.endpoint },
+		{ "region", OPT_REGION, "REGION", 0, "The bucket's region [us-east-1]",
+		  .text = &a.region },
+		{ "virtual-host", OPT_VIRTUAL_HOST, NULL, 0,
+		  "Name the bucket in the host, not in the path", .flag = &a.virtual_host },
+		{ "credentials", OPT_CREDENTIALS, "FILE", 0,
+		  "Has the access key id and the secret key, a line each [add: standard input]",
+		  .text = &a.credentials },
+		{ "cold-after", OPT_COLD_AFTER, "TIME", 0, "Move data unused for so long [30d]" },
+		{ "default", OPT_DEFAULT, NULL, 0, "New filesystems use this tier",
+		  .flag = &a.is_default },
+		{ "no-default", OPT_NO_DEFAULT, NULL, 0, "Filesystems get it only by cfs fs set",
+		  .flag = &a.no_default },
+		{ "claim", OPT_CLAIM, NULL, 0, "Write and delete again after cfs recover",
+		  .flag = &a.claim },
+		{ "force", OPT_FORCE, NULL, 0, "Delete nothing in the bucket", .flag = &a.force },
+		{ "no-wait", OPT_NO_WAIT, NULL, 0, "Only begin to empty it", .flag = &a.no_wait },
+		{ "json", 'j', NULL, 0, "As JSON", .flag = &a.json },
+		{ 0 },
+	};
+	_cleanup_node_ struct cli_node n = { 0 };
+
+	cli_parse(argc, argv, options, parse,
+		  "Lets the unused data of large files move to an S3 service, encrypted.\v"
+		  "The data comes back when it is read. The first tier applies to all filesystems.",
+		  &a);
+	if (cli_connect("tier", &n, TIER_ASK_MS) < 0)
+		return 1;
+	if (is(&a, "add"))
+		return tier_add(&n, &a);
+	if (is(&a, "set"))
+		return tier_set(&n, &a);
+	return is(&a, "remove") ? tier_remove(&n, &a) : tier_list(&n, &a);
+}

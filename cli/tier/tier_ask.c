@@ -1,0 +1,206 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The questions of cfs tier to the daemons. The command itself never contacts a service. */
+#include <errno.h>
+#include <string.h>
+
+#include "cli/lib/reach.h"
+#include "cli/tier/tier.h"
+#include "common/cleanup.h"
+#include "common/escape.h"
+#include "fs/objects/object.h"
+
+enum { TASK_MS = 120000, BEHIND_MS = 100, BEHIND_TRIES = 50 };
+
+const struct config_tier *tier_find(const char *verb, const struct config *c, const char *name)
+{
+	const struct config_tier *t = config_tier_by_name(c, name);
+
+	if (!t)
+		print_error("cfs %s: there is no tier %s: see cfs tier list\n", verb, name);
+	return t;
+}
+
+/* ---- tasks ---- */
+
+struct tasking {
+	const struct config *config;
+	bool is_for_all;
+	size_t first; /* of the nodes that can be asked */
+	size_t nr_good;
+	bool has_more;
+	int error;
+	char problem[512];
+};
+
+static bool can_be_asked(const struct config *c, size_t node)
+{
+	const struct config_node *n = &c->nodes[node];
+
+	return n->state == NODE_UP && (n->use == NODE_STORES || config_node_uses_tiers(c, n->id));
+}
+
+static uint32_t task_connect_ms(void *ctx, size_t node)
+{
+	const struct tasking *k = ctx;
+
+	return (k->is_for_all ? can_be_asked(k->config, node) : node == k->first) ? TIER_ASK_MS : 0;
+}
+
+static void task_answered(void *ctx, size_t node, const void *reply)
+{
+	const struct msg_tier_task_rep *rep = reply;
+	struct tasking *k = ctx;
+
+	k->has_more = rep->has_more;
+	if (*rep->problem)
+		format_line(k->problem, sizeof(k->problem), "%s cannot use the bucket: %s",
+			    k->config->nodes[node].name, rep->problem);
+	else
+		k->nr_good++;
+}
+
+static void task_failed(void *ctx, size_t node, int err)
+{
+	struct tasking *k = ctx;
+
+	k->error = err;
+	format_line(k->problem, sizeof(k->problem), "%s has not answered (%s): see cfs status",
+		    k->config->nodes[node].name, strerror(-err));
+}
+
+static bool run(const struct cli_node *n, const struct config_tier *t, enum tier_task task,
+		bool is_for_all)
+{
+	struct msg_tier_task_req req = { (uint8_t)task };
+	struct wire_writer w = { 0 };
+	struct tasking k = { 0 };
+	const struct cli_round round = { .port_offset = PORT_FILES,
+					 .type = MSG_tier_task,
+					 .req = &req,
+					 .timeout_ms = TASK_MS,
+					 .connect_ms = task_connect_ms,
+					 .answered = task_answered,
+					 .failed = task_failed,
+					 .unreached = task_failed,
+					 .ctx = &k };
+	size_t first = 0, nr_tries = 0;
+
+	while (first < n->config->nr_nodes && !can_be_asked(n->config, first))
+		first++;
+	config_tier_encode(&w, t);
+	req.tier = wire_blob_of(&w);
+	do {
+		if (k.error)
+			uv_sleep(BEHIND_MS);
+		k = (struct tasking){ n->config, is_for_all, first };
+		cli_ask_round(n, n->config, &round);
+	} while (k.has_more || (k.error == -EAGAIN && ++nr_tries < BEHIND_TRIES));
+	wire_writer_release(&w);
+	if (k.nr_good && !*k.problem)
+		return true;
+	print_error("cfs tier: %s\n", *k.problem ? k.problem : "no node answers: see cfs status");
+	return false;
+}
+
+bool tier_run_task(const struct cli_node *n, const struct config_tier *t, enum tier_task task)
+{
+	return run(n, t, task, false);
+}
+
+bool tier_run_everywhere(const struct cli_node *n, const struct config_tier *t, enum tier_task task)
+{
+	return run(n, t, task, true);
+}
+
+/* ---- usage ---- */
+
+struct counting {
+	const struct config *config;
+	uint64_t version;
+	struct tier_usage *usages;
+	size_t *next_fs; /* for each node */
+	bool *is_counted; /* for each filesystem */
+	struct msg_spread_stat_req req;
+};
+
+static uint32_t usage_connect_ms(void *ctx, size_t node)
+{
+	const struct config *c = ((struct counting *)ctx)->config;
+	const struct config_node *n = &c->nodes[node];
+
+	return n->state == NODE_UP && config_node_uses_tiers(c, n->id) ? TIER_ASK_MS : 0;
+}
+
+static const void *next_stat(void *ctx, size_t node)
+{
+	struct counting *k = ctx;
+
+	while (k->next_fs[node] < k->config->nr_fs) {
+		const struct config_fs *fs = &k->config->fs[k->next_fs[node]++];
+
+		k->req = (struct msg_spread_stat_req){ fs->id, fs->epoch };
+		if (config_fs_takes_tier(fs) && fs->server == k->config->nodes[node].id)
+			return &k->req;
+	}
+	return NULL;
+}
+
+static void count(void *ctx, size_t node, const void *reply)
+{
+	const struct msg_spread_stat_rep *rep = reply;
+	struct wire_reader r = wire_reader_of(&rep->places);
+	struct counting *k = ctx;
+	const size_t fs = k->next_fs[node] - 1;
+	struct wire_place_usage place;
+
+	while (r.p != r.end) {
+		const struct config_tier *t;
+		struct tier_usage *u;
+
+		if (wire_get_place_usage(&r, &place) < 0)
+			return;
+		t = config_tier_by_id(k->config, place.place & ~PLACE_TIER);
+		if (!t || !(place.place & PLACE_TIER))
+			continue;
+		u = &k->usages[t - k->config->tiers];
+		u->bytes += place.bytes;
+		u->garbage += place.garbage;
+		if (place.bytes && rep->error) {
+			u->failing = &k->config->fs[fs];
+			u->error = (int)rep->error;
+		}
+	}
+	k->is_counted[fs] = rep->version >= k->version;
+}
+
+static bool goes_on(void *ctx, size_t node, int err)
+{
+	(void)ctx;
+	(void)node;
+	return err != -ETIMEDOUT;
+}
+
+void tier_ask_usages(const struct cli_node *n, uint64_t version,
+		     struct tier_usage ret_usages[CONFIG_TIERS_MAX])
+{
+	const struct config *c = n->config;
+	_cleanup_free_ size_t *next_fs = calloc(c->nr_nodes, sizeof(*next_fs));
+	bool is_counted[CONFIG_FS_MAX] = { 0 };
+	struct counting k = { c, version, ret_usages, next_fs, is_counted };
+	const struct cli_round round = { .port_offset = PORT_FILES,
+					 .type = MSG_spread_stat,
+					 .timeout_ms = TIER_ASK_MS,
+					 .connect_ms = usage_connect_ms,
+					 .next_request = next_stat,
+					 .answered = count,
+					 .refused = goes_on,
+					 .ctx = &k };
+
+	memset(ret_usages, 0, CONFIG_TIERS_MAX * sizeof(*ret_usages));
+	if (next_fs && c->nr_tiers)
+		cli_ask_round(n, c, &round);
+	for (size_t fs = 0; fs < c->nr_fs; fs++)
+		for (size_t i = 0; i < c->nr_tiers; i++)
+			if (config_fs_takes_tier(&c->fs[fs]) && !is_counted[fs])
+				ret_usages[i].unknown = &c->fs[fs];
+}

@@ -1,0 +1,146 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * cfs tier remove. The key goes with the tier, so every filesystem's primary must have seen the
+ * removal, and then have neither objects nor garbage there. Garbage goes only when the object's
+ * new place is durable.
+ */
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "cli/lib/bar.h"
+#include "cli/lib/units.h"
+#include "cli/status/tiers.h"
+#include "cli/tier/tier.h"
+#include "common/escape.h"
+
+enum { LOOK_MS = 500, LINE_MS = 10000, STALL_MS = 30000 };
+
+struct progress {
+	uint64_t most, bytes, garbage;
+	uint64_t changed_ms, printed_ms;
+};
+
+static uint64_t now_ms(void)
+{
+	return uv_hrtime() / 1000000;
+}
+
+static void show_progress(struct progress *p, const struct tier_usage *u)
+{
+	const char *what = u->bytes ? "bringing objects back" : "deleting objects";
+	const uint64_t left = u->bytes ?: u->garbage;
+	char size[UNITS_LEN];
+
+	if (u->bytes != p->bytes || u->garbage != p->garbage)
+		p->changed_ms = now_ms();
+	p->bytes = u->bytes;
+	p->garbage = u->garbage;
+	p->most = MAX(p->most, left);
+	if (!left)
+		return;
+	bar_show(what, p->most - left, left, "");
+	if (!bar_is_wanted() && now_ms() >= p->printed_ms + LINE_MS) {
+		fprintf(stderr, "%s: %s left\n", what, units_size(left, size));
+		p->printed_ms = now_ms();
+	}
+}
+
+/* False: nothing is known to be wrong. */
+static bool explain_stall(const struct cli_node *n, const char *name, const struct tier_usage *u)
+{
+	json_auto_t *problems = tiers_ask_problems(n, n->config, NULL);
+	const char *problem = field_text(problems, name);
+
+	if (!*problem && !u->unknown && !u->failing)
+		return false;
+	bar_clear();
+	if (u->unknown)
+		print_error("cfs tier: the filesystem %s does not answer: see cfs status\n",
+			    u->unknown->name);
+	else if (*problem)
+		print_error("cfs tier: %s%s\n", problem, u->bytes ? "" : ", or use --force");
+	else if (u->error == EIO || u->error == ENOENT)
+		print_error("cfs tier: objects of %s are damaged or missing: delete the files and "
+			    "snapshots that cannot be read\n",
+			    u->failing->name);
+	else
+		print_error("cfs tier: objects of %s cannot come back: %s\n", u->failing->name,
+			    strerror(u->error));
+	print_error("cfs tier: %s stays, and the nodes keep trying: repeat the command later\n",
+		    name);
+	return true;
+}
+
+/* Keeps T up to date. 0: it is empty; 1: the reason was given; -EAGAIN: it is in use; -errno. */
+static int wait_until_empty(struct cli_node *n, struct config_tier *t)
+{
+	struct progress p = { .changed_ms = now_ms() };
+	struct tier_usage usages[CONFIG_TIERS_MAX];
+
+	for (;; uv_sleep(LOOK_MS)) {
+		const int r = cli_refresh(n, TIER_ASK_MS);
+		const struct config_tier *current = config_tier_by_id(n->config, t->id);
+		const bool is_stalled = now_ms() >= p.changed_ms + STALL_MS;
+		const struct tier_usage *u;
+
+		if (!r && !current)
+			return 0;
+		/* There may be an election, or the node that has answered is behind. */
+		if (r < 0 || !current->removal) {
+			if (is_stalled || (!r && t->removal))
+				return r ?: -EAGAIN;
+			continue;
+		}
+		*t = *current;
+		tier_ask_usages(n, t->removal, usages);
+		u = &usages[current - n->config->tiers];
+		if (!u->unknown && !u->bytes && !u->garbage)
+			return 0;
+		show_progress(&p, u);
+		if (is_stalled && explain_stall(n, t->name, u))
+			return 1;
+	}
+}
+
+static int begin_removal(const struct cli_node *n, struct config_tier *t, bool keeps_objects)
+{
+	const int r = cli_order(n, CMD_tier_empty, &(struct cmd_tier_empty){ t->id });
+
+	t->is_default = false;
+	t->is_read_only |= keeps_objects;
+	return r < 0 || !keeps_objects ? r : tier_order_set(n, t, 0);
+}
+
+int tier_remove(struct cli_node *n, const struct tier_args *a)
+{
+	const struct config_tier *found = tier_find("tier", n->config, a->name);
+	char folder[TIER_FOLDER_MAX];
+	struct config_tier t;
+	int r;
+
+	if (!found)
+		return 1;
+	t = *found;
+	r = begin_removal(n, &t, a->force);
+	if (!r && a->no_wait) {
+		printf("%s is being emptied: to finish, run cfs tier remove %s\n", t.name, t.name);
+		return 0;
+	}
+	r = r ?: wait_until_empty(n, &t);
+	r = r ?: cli_order(n, CMD_tier_remove, &(struct cmd_tier_remove){ t.id, t.removal });
+	bar_clear();
+	if (r == -EAGAIN)
+		print_error("cfs tier: %s stays, because a filesystem uses it again\n", t.name);
+	else if (r < 0)
+		cli_explain("tier", n, r);
+	if (r)
+		return 1;
+	printf("%s is removed\n", t.name);
+	/* Left are the label, and what no sweep has found yet. */
+	if (a->force || t.is_read_only || !tier_run_task(n, &t, TIER_PURGE))
+		printf("This cluster no longer needs what is left in s3://%s/%s\n", t.bucket,
+		       config_tier_folder(&t, folder));
+	return 0;
+}

@@ -28,8 +28,8 @@ cool() # MIB
 	on node1 cfs fs set root cold-after=1s
 	eventually 60 "the tier holds $1 MiB" holds "$1"
 	on node1 cfs tier set cold --cold-after 1h
-	# The primary's cache goes with its process.
-	lab kill node1 cfsd
+	# The primary and the mount both cache objects.
+	lab kill node1
 	lab start node1
 	eventually 60 "the cluster is healthy" on node1 cfs status --check >/dev/null
 	on node1 cfs fs move root node1

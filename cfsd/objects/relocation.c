@@ -8,11 +8,12 @@
 #include "cfsd/objects/fetch.h"
 #include "cfsd/objects/job.h"
 #include "cluster/config/config_tier.h"
+#include "common/array.h"
 #include "common/nsec.h"
 #include "fs/objects/cache.h"
 #include "fs/objects/catalog.h"
 
-enum { DAY_MS = 86400000 };
+enum { DAY_MS = 86400000, WAITING_MAX = 1024 /* objects that were read, and cannot return yet */ };
 
 static uint64_t cold_after_s(const struct volume *v)
 {
@@ -47,8 +48,15 @@ static void release_job(struct relocation_job *job)
 
 static void end_job(struct volume *v, struct relocation_job *job, int status)
 {
+	struct relocation *s = &v->serving->objects.relocation;
+	const bool was_read = job->from.place & PLACE_TIER &&
+			      !relocation_is_misplaced(v, job->from.place);
+
 	if (status < 0)
-		v->serving->objects.relocation.retry_at_ms = volume_now_ms(v) + JOB_RETRY_MS;
+		s->retry_at_ms = volume_now_ms(v) + JOB_RETRY_MS;
+	/* No scan would find it again. */
+	if (was_read && (status == -ENOSPC || job->put.status) && s->nr_used < WAITING_MAX)
+		(void)ARRAY_ADD(s->used, s->nr_used, job->from);
 	job_report(v,
 		   job->is_to_tier ? "move an object to its tier" :
 				     "move an object to a data volume",
@@ -154,12 +162,18 @@ static void take_used(struct volume *v)
 	struct relocation *s = &v->serving->objects.relocation;
 	MAP_EDIT(e, store_view(v->store));
 	struct catalog_entry entry;
+	const bool has_room = has_room_for_return(v);
 	size_t nr_left = 0;
 	int r = 0;
 
 	for (size_t i = 0; !r && i < s->nr_used; i++) {
-		if (s->used[i].place & PLACE_TIER && !free_job(s)) {
-			s->used[nr_left++] = s->used[i];
+		/* A new primary, for one, does not know the free space at once. */
+		const bool may_return = has_room && free_job(s) &&
+					volume_now_ms(v) >= s->retry_at_ms;
+
+		if (s->used[i].place & PLACE_TIER && !may_return) {
+			if (has_room || nr_left < WAITING_MAX)
+				s->used[nr_left++] = s->used[i];
 			continue;
 		}
 		if (catalog_load(&e.keys.view, &s->used[i], &entry) < 0)
@@ -168,7 +182,7 @@ static void take_used(struct volume *v)
 			entry.used_s = nsec_now() / NSEC_PER_SEC;
 			r = catalog_save(&e.keys, &entry);
 		}
-		if (entry.object.place & PLACE_TIER && free_job(s) && has_room_for_return(v))
+		if (entry.object.place & PLACE_TIER && may_return)
 			begin_job(v, &entry.object, false);
 	}
 	s->nr_used = nr_left;

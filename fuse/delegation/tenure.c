@@ -14,12 +14,15 @@
 #include "fs/ops/own.h"
 #include "fuse/delegation/owned.h"
 #include "fuse/delegation/ships.h"
+#include "fuse/objects/upload.h"
 
 /* A tenure that is not used ends: others need not ask for it then, nor wait when this node dies. */
 enum { IDLE_MS = 2000, LOOK_MS = 250 };
 /* O7: an inode is asked for when its streak of changes at the server is so long, and these set the streak back. */
 enum { STREAK_DIR = 2, STREAK_FILE = 4, STREAK_MS = 1000 };
 enum { AFTER_REVOKE = -4, AFTER_GIVING = -32, AFTER_REFUSAL = -64, AFTER_RECALL = -256 };
+/* Only an owner's writes bypass the primary. So a bulk write needs no streak, and counts as a change for each so many bytes. */
+enum { BULK_STREAK_BYTES = 32 << 10 };
 /* When so many tenures in a row were refused, it is hardly because of the inodes: the disks may be short of room. The mount pauses then. */
 enum { REFUSALS_MAX = 4, REFUSED_MS = 250 };
 /* A rename may need two directories, two names, numbers and quota. */
@@ -118,13 +121,13 @@ static int streak_of(const struct fstree *t, const struct vnode *in)
  * Who has a tenure already is at work in a tree, and the next directory is likely to be his as well. BESIDE_OWNED: the change names an
  * owned inode, too, which would have to be given back for it.
  */
-static bool is_worth_taking(const struct tenure *te, uint64_t ino, bool beside_owned)
+static bool is_worth_taking(const struct tenure *te, uint64_t ino, bool beside_owned, bool is_bulk)
 {
 	const struct vnode *in = vnode_find(te->t->vnodes, ino);
 
 	if (!in || ino == INODE_ROOT)
 		return false;
-	return streak_of(te->t, in) >= (beside_owned ? AFTER_GIVING : !in->attr ? STREAK_FILE : te->begun ? 0 : STREAK_DIR);
+	return streak_of(te->t, in) >= (beside_owned ? AFTER_GIVING : is_bulk ? 0 : !in->attr ? STREAK_FILE : te->begun ? 0 : STREAK_DIR);
 }
 
 /* The first subject that is not owned, if all such are worth it; else 0. */
@@ -139,7 +142,7 @@ static uint64_t subject_to_take(const struct tenure *te, const struct op_needs *
 	for (size_t i = n; i-- > 0;) {
 		if (find(te, subjects[i]))
 			continue;
-		if (!is_worth_taking(te, subjects[i], any_owned))
+		if (!is_worth_taking(te, subjects[i], any_owned, upload_bytes(te->t, needs)))
 			return 0;
 		first = subjects[i];
 	}
@@ -272,7 +275,7 @@ static void prepare_change(struct tenure *te, const struct request *rq, const st
 
 		give_back(te, subjects[i]);
 		if (in) {
-			in->streak = MIN(streak_of(t, in) + 1, STREAK_FILE);
+			in->streak = MIN(streak_of(t, in) + 1 + (int)(upload_bytes(t, needs) / BULK_STREAK_BYTES), STREAK_FILE);
 			in->streak_ms = uv_now(t->loop);
 		}
 	}

@@ -37,6 +37,15 @@ bool upload_is_bulk(const struct fstree *t, const struct txn *txn)
 	       packing_is_bulk(&e) && settings_of(t);
 }
 
+uint64_t upload_bytes(const struct fstree *t, const struct op_needs *needs)
+{
+	const struct op_bytes *b = &needs->bytes;
+	const bool is_large = b->len >= object_sizes()->smallest_part &&
+			      b->off + b->len >= object_sizes()->kept;
+
+	return needs->carries && is_large && settings_of(t) ? b->len : 0;
+}
+
 static void put_done(void *ctx, int status, struct wire_blob result);
 
 static bool begin_put(struct upload *u)

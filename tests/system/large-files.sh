@@ -24,7 +24,7 @@ large node2 read /cluster/old 24
 step "a bulk write bypasses the primary"
 on node1 cfs fs set root spread-after=1h
 large node4 write /cluster/new 48
-must_hold own_mib -le 30
+must_hold own_mib -le 12
 large node3 read /cluster/new 48
 
 step "a copy and a snapshot share objects"

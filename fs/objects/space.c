@@ -19,6 +19,11 @@ uint64_t space_reserve(uint64_t total)
 	return MIN(total / 10, (uint64_t)64 << 30);
 }
 
+uint64_t space_with_own(uint64_t volumes_free, const struct room_left *own)
+{
+	return MAX(own->free, volumes_free + MIN(own->free, space_reserve(own->total)));
+}
+
 void volume_space_release(struct volume_space *s)
 {
 	for (size_t i = 0; i < s->nr_nodes; i++) {

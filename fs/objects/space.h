@@ -5,6 +5,8 @@
 
 #include "cluster/config/config.h"
 
+struct room_left;
+
 /* All zero at first. The arrays are sorted by id. */
 struct volume_space {
 	struct space_node {
@@ -42,6 +44,8 @@ struct space_wish {
 
 /* Objects leave so much of a disk to the filesystems' own replicas. */
 uint64_t space_reserve(uint64_t total);
+/* What a filesystem can still take in all. Its OWN replicas share their disks with the volumes. */
+uint64_t space_with_own(uint64_t volumes_free, const struct room_left *own);
 
 static inline bool space_is_volume_of(const struct config_fs *volume, const struct config_fs *fs)
 {

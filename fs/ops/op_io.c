@@ -9,6 +9,7 @@
 #include "fs/inode/caller.h"
 #include "fs/inode/xattr.h"
 #include "fs/objects/map.h"
+#include "fs/objects/space.h"
 #include "fs/ops/content.h"
 #include "fs/ops/op_impl.h"
 
@@ -226,13 +227,17 @@ int op_fsync(struct op_env *env, const struct msg_fsync_req *req, struct msg_fsy
 	return req->ino ? inode_load(env->view, req->ino, &in) : 0;
 }
 
-/* Objects cannot be reserved. A range that would crowd the filesystem's own disks only counts for quota. */
-static bool is_for_data_volumes(struct op_env *env, uint64_t len)
+/*
+ * Objects cannot be reserved. So a range that would crowd the filesystem's own disks only counts for quota, and has to fit into
+ * the free space that this returns. 0: the range is reserved as usual.
+ */
+static uint64_t room_without_reserving(struct op_env *env, uint64_t len)
 {
 	struct room_left left;
 
-	return env->spread.total && len > OBJECT_SIZE_MAX && !room_space(&env->room, env->view, &left) && len > left.users / 4 &&
-	       env->spread.free > left.users;
+	if (!env->spread.total || len <= OBJECT_SIZE_MAX || room_space(&env->room, env->view, &left) < 0)
+		return 0;
+	return len > left.users / 4 && env->spread.free > left.users ? space_with_own(env->spread.free, &left) : 0;
 }
 
 /*
@@ -243,13 +248,14 @@ static int reserve(struct op_env *env, struct inode *in, const struct msg_falloc
 {
 	uint64_t off = req->off, len = req->mode & FALLOC_FL_KEEP_SIZE ? within(in, off, req->len) : req->len;
 	bool beyond = req->mode & FALLOC_FL_KEEP_SIZE && blocks_of(off + req->len) > blocks_of(in->size);
+	const uint64_t unreserved_max = room_without_reserving(env, req->len);
 	struct inode before = *in;
 	int r = 0;
 
 	/* Programs of a lower level would not count those blocks. */
 	if (beyond && env->level < FILEOP_LEVEL_POSIX)
 		return -EOPNOTSUPP;
-	env->reserves_nothing = is_for_data_volumes(env, req->len);
+	env->reserves_nothing = unreserved_max;
 	if (len && !env->reserves_nothing && env->view->disk && env->view->disk->is_scattered(env->view->files, in->ino, off, off + len))
 		return -EOPNOTSUPP;
 	if (len)
@@ -259,7 +265,7 @@ static int reserve(struct op_env *env, struct inode *in, const struct msg_falloc
 	if (len || beyond)
 		take_room(env, &before, in, in->flags & INODE_COUNTED || beyond ? (inode_blocks(in) - inode_blocks(&before)) * BLOCK_SIZE : len);
 	if (!r && env->reserves_nothing) {
-		r = env->room.taken > env->spread.free ? -ENOSPC : 0;
+		r = env->room.taken > unreserved_max ? -ENOSPC : 0;
 		env->room.taken = ROOM_META;
 		in->flags |= INODE_SHARES; /* so that later writes ask for room */
 	}

@@ -82,14 +82,13 @@ static int clip_to_tree(struct op_env *env, uint64_t ino, struct msg_statfs_rep 
 	return 0;
 }
 
-/* The data volumes share disks with the filesystem's own replicas, to which they leave a reserve. */
 static void add_data_volumes(const struct op_env *env, const struct room_left *left, struct msg_statfs_rep *rep)
 {
-	const uint64_t own = MIN(left->free, space_reserve(left->total)), roots = rep->bfree - rep->bavail;
+	const uint64_t roots = rep->bfree - rep->bavail;
 
 	if (!env->spread.total)
 		return;
-	rep->bfree = MAX(rep->bfree, (env->spread.free + own) / rep->bsize);
+	rep->bfree = space_with_own(env->spread.free, left) / rep->bsize;
 	rep->bavail = rep->bfree - roots;
 	rep->blocks = rep->bfree + (env->spread.total - env->spread.free) / rep->bsize;
 }

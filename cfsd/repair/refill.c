@@ -106,11 +106,8 @@ static bool is_same_version(const struct inode *a, const struct inode *b)
 
 /* The name may have been removed or changed since, so it counts only if its inode lacks one. */
 static int take_name(struct refill *rf, const struct batch_item *k, const struct inode *dir,
-		     bool is_proven)
+		     bool is_proven, bool has_room)
 {
-	VIEW_VALUE(mark);
-	bool has_room = is_proven || census_lacks(&rf->census, dir, META_DENTRY) ||
-			!view_get(&rf->census.view, KEY_REPAIR_OLD_ENTRIES(dir->ino), &mark);
 	struct inode ours, theirs;
 	struct dentry d;
 	int r = differs(&rf->census.view, k, false);
@@ -131,13 +128,32 @@ static int take_name(struct refill *rf, const struct batch_item *k, const struct
 	return r < 0 ? r : census_add_name(&rf->census, dir->ino, d);
 }
 
+static int scan_names(struct refill *rf, const struct inode *dir, bool is_same, bool only_current)
+{
+	const struct refill_source *src = rf->source;
+	VIEW_SCAN(s, &src->view, KEY_OF(META_DENTRY, dir->ino), VIEW_SAME_NUMBER);
+	VIEW_VALUE(mark);
+	const bool has_room = is_same || census_lacks(&rf->census, dir, META_DENTRY) ||
+			      !view_get(&rf->census.view, KEY_REPAIR_OLD_ENTRIES(dir->ino), &mark);
+
+	while (view_next(&s)) {
+		const struct meta_key key = key_of(&s.at);
+
+		if (!only_current || src->is_current(src->ctx, &key))
+			s.err = take_name(rf, &s.at, dir, is_same, has_room);
+	}
+	return s.err;
+}
+
+/*
+ * A lost file looks like one that was removed since. If the current names do not fill the
+ * directory, it gets all others, or a removed file could take the place of a lost one.
+ */
 static int take_names(struct refill *rf, const struct inode *dir, bool is_same)
 {
-	VIEW_SCAN(s, &rf->source->view, KEY_OF(META_DENTRY, dir->ino), VIEW_SAME_NUMBER);
+	int r = rf->takes_lost_targets && !is_same ? scan_names(rf, dir, false, true) : 0;
 
-	while (view_next(&s))
-		s.err = take_name(rf, &s.at, dir, is_same);
-	return s.err;
+	return r < 0 ? r : scan_names(rf, dir, is_same, false);
 }
 
 /* NR is the result of a function of dispute.h, which has filled B. */

@@ -278,3 +278,26 @@ Test(refill, a_repair_keeps_contents_below_a_damaged_table_if_they_match_their_s
 	m->ops->close(m);
 	tmpdir_remove(&dir);
 }
+
+Test(refill, a_removed_file_does_not_take_the_place_of_a_lost_one)
+{
+	struct inode root = {
+		.ino = INODE_ROOT, .mode = S_IFDIR, .nlink = 2, .size = 1, .change = 1
+	};
+	struct inode removed = { .ino = INO + 1, .mode = S_IFIFO, .nlink = 1 };
+	struct txn t = { 0 };
+
+	inode_save(&t, &root);
+	cr_assert_eq(meta_commit(ours, &t.meta, false), 0);
+	txn_clear(&t);
+	put_file(theirs, 1, "abc");
+	root.size = 2;
+	root.change = 0;
+	inode_save(&t, &root);
+	inode_save(&t, &removed);
+	dentry_save(&t, INODE_ROOT, "earlier", removed.ino, S_IFIFO);
+	cr_assert_eq(meta_commit(theirs, &t.meta, false), 0);
+	txn_release(&t);
+	refill();
+	cr_assert_eq(look_up("file"), 0);
+}

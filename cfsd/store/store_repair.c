@@ -166,6 +166,23 @@ int store_repair_keys(struct meta *m)
 	return r;
 }
 
+static int put_format(const struct fs_view *view, struct txn *txn)
+{
+	(void)view;
+	store_keys_put_format(&txn->meta);
+	store_repair_put_exact(&txn->meta, false);
+	return txn->meta.err;
+}
+
+int store_repair_empty(struct store *s)
+{
+	int r = store_mend(store_meta(s), put_format);
+
+	if (!r)
+		r = store_repair_keys(store_meta(s));
+	return r < 0 ? r : store_reload(s);
+}
+
 /* ---- the plan: what to change after LevelDB's repair ---- */
 
 struct plan {

@@ -47,5 +47,7 @@ bool store_repair_is_exact(const struct fs_view *view);
 bool store_repair_has_whole_map(const struct fs_view *view, uint64_t ino);
 /* Makes the keys that depend on others fit those again, durably. */
 int store_repair_keys(struct meta *m);
+/* The repair has left no key. S then counts as a replica that has lost all its files. */
+int store_repair_empty(struct store *s);
 
 #endif

@@ -12,6 +12,7 @@
 
 #include "cfsd/disks/disks.h"
 #include "cfsd/store/copy_state.h"
+#include "cfsd/store/store_repair.h"
 #include "cluster/config/times.h"
 #include "common/log.h"
 #include "common/nsec.h"
@@ -220,6 +221,9 @@ static int settle_damage(struct volume *v, const struct config_fs *fs, int r)
 
 	if (is_damage(r) && h->is_current && !h->is_current(h->ctx, v->svc->config->version))
 		return -EIO;
+	/* Reads of its objects would wait for ever. They must fail, and the loss must be reported. */
+	if (!r && fs->is_data && !store_is_formatted(v->store))
+		return store_repair_empty(v->store);
 	if (is_damage(r) && !alone)
 		r = h->open_store(h->ctx, v->fs, STORE_NEW_META, &v->store);
 	return r < 0 || store_is_formatted(v->store) ? r : copy_state_mark_copying(v->store);

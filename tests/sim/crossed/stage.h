@@ -36,7 +36,7 @@ struct stage {
 	unsigned hit_block;
 	struct known_object *hit_object; /* the same on a data volume */
 	uint32_t target; /* the filesystem whose file the current fault damages */
-	struct volume_tally volumes[REPLICAS_MAX]; /* by id */
+	struct volume_tally volumes[REPLICAS_MAX]; /* by replica_index() */
 };
 
 static inline unsigned stage_between(struct stage *s, unsigned lo, unsigned hi)

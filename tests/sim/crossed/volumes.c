@@ -20,7 +20,7 @@ static void follow_volume(struct stage *s, const struct config_fs *fs)
 {
 	const unsigned in_sync = tally_set_of(fs->in_sync, fs->nr_in_sync),
 		       members = tally_set_of(fs->members, fs->nr_members);
-	struct volume_tally *v = &s->volumes[fs->id];
+	struct volume_tally *v = &s->volumes[replica_index(fs->id)];
 
 	v->first_members = v->first_members ?: members;
 	s->was_all_suspect |= !(in_sync & ~s->suspect);
@@ -48,8 +48,8 @@ void volumes_follow(struct stage *s)
 void volumes_note_object(struct stage *s, struct known_object *o)
 {
 	volumes_follow(s);
-	o->holders = s->volumes[o->place].in_sync;
-	keep_only(s, o, ~s->volumes[o->place].bad);
+	o->holders = s->volumes[replica_index(o->place)].in_sync;
+	keep_only(s, o, ~s->volumes[replica_index(o->place)].bad);
 }
 
 void volumes_harm_object(struct stage *s, uint32_t node, struct known_object *o)
@@ -62,9 +62,9 @@ void volumes_harm_object(struct stage *s, uint32_t node, struct known_object *o)
 void volumes_harm(struct stage *s, uint32_t node, uint32_t volume, bool lasts)
 {
 	volumes_follow(s);
-	for (uint32_t id = 0; lasts && id < REPLICAS_MAX; id++)
-		if (!volume || id == volume)
-			s->volumes[id].bad |= NODE_BIT(node);
+	for (uint32_t i = 0; lasts && i < REPLICAS_MAX; i++)
+		if (!volume || i == replica_index(volume))
+			s->volumes[i].bad |= NODE_BIT(node);
 	for (struct known_object *o = objects_first(); o; o = o->next)
 		if (!volume || o->place == volume)
 			keep_only(s, o, ~NODE_BIT(node));

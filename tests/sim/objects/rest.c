@@ -11,7 +11,7 @@ enum { PATIENCE_MS = 30000, LOOK_MS = 100, SWEEP_LOOKS = 5 };
 
 static struct store *replica_of(const struct run *r, const struct config_fs *fs, size_t member)
 {
-	return r->nodes[fs->members[member] - 1]->replicas[fs->id].store;
+	return r->nodes[fs->members[member] - 1]->replicas[replica_index(fs->id)].store;
 }
 
 static bool has_key(const struct store *s, uint8_t kind)

@@ -29,9 +29,10 @@ struct run *objects_run(void)
 /* Its primary is the node behind AFTER, and the other members follow that. */
 static void add_volume(struct config *c, uint32_t after, uint8_t copies)
 {
-	struct config_fs *fs = config_add_fs(c, c->fs[c->nr_fs - 1].id + 1);
+	struct config_fs *fs = config_add_fs(c, CONFIG_VOLUME_BASE + ++c->nr_volumes_made);
 
-	snprintf(fs->name, sizeof(fs->name), ".data-%u", fs->id);
+	snprintf(fs->name, sizeof(fs->name), CONFIG_ALL_VOLUMES "-%u", c->nr_volumes_made);
+	strcpy(fs->parent, CONFIG_NO_PARENT);
 	fs->is_data = true;
 	fs->epoch = 1;
 	fs->copies = copies;
@@ -84,7 +85,7 @@ bool objects_are_whole(const struct run *r)
 		if (fs->is_data && fs->nr_in_sync < MAX(fs->copies, fs->nr_members))
 			return false;
 		for (size_t i = 0; fs->is_data && i < fs->nr_members; i++)
-			if (!r->nodes[fs->members[i] - 1]->replicas[fs->id].is_in_sync)
+			if (!r->nodes[fs->members[i] - 1]->replicas[replica_index(fs->id)].is_in_sync)
 				return false;
 	}
 	return true;

@@ -136,9 +136,9 @@ void watch_recovered(struct store *s)
 	if (!objects_run() || n->run->scenario.is_crossed || rot_strikes(n))
 		return;
 	os_self->is_watched = true;
-	for (uint32_t fs = 0; fs < ARRAY_LEN(n->replicas); fs++)
-		if (n->replicas[fs].store == s)
-			objects_survey_volume(&n->run->sim, n->p.node_id, fs, s);
+	for (uint32_t i = 1; i < REPLICAS_MAX; i++)
+		if (n->replicas[i].store == s)
+			objects_survey_volume(&n->run->sim, n->p.node_id, CONFIG_VOLUME_BASE + i, s);
 	os_self->is_watched = false;
 }
 

@@ -125,7 +125,7 @@ int __wrap_rpc_call(struct rpc_conn *conn, enum msg_type type, const void *req, 
 /* Only the root filesystem is, and only after oracle_start(). */
 static bool is_judged(const struct store *s)
 {
-	return history && os_self && s == ((struct node *)os_self)->replicas[SIM_FS].store;
+	return history && os_self && s == ((struct node *)os_self)->replicas[replica_index(SIM_FS)].store;
 }
 
 static uint64_t inode_made(const uint8_t *record, size_t len)

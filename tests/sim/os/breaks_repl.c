@@ -90,8 +90,8 @@ static void note_role(struct node *n, const struct repl *r)
 
 	if (r->fs.id == SIM_FS)
 		n->is_in_sync = is_in_sync;
-	if (r->fs.id < REPLICAS_MAX)
-		n->replicas[r->fs.id].is_in_sync = is_in_sync;
+	if (replica_index(r->fs.id) < REPLICAS_MAX)
+		n->replicas[replica_index(r->fs.id)].is_in_sync = is_in_sync;
 }
 
 void __wrap_repl_step(struct repl *r, const struct repl_event *ev, struct repl_actions *out)

@@ -71,10 +71,10 @@ int __wrap_store_open_replica(const char *dir, const char *witness_path, struct 
 {
 	struct node *n = (struct node *)os_self;
 	int r = __real_store_open_replica(dir, witness_path, ret_s);
-	int fs = atoi(strrchr(dir, '/') + 1);
+	uint32_t fs = (uint32_t)atoi(strrchr(dir, '/') + 1);
 
-	if (fs < REPLICAS_MAX)
-		n->replicas[fs].store = r < 0 ? NULL : *ret_s;
+	if (replica_index(fs) < REPLICAS_MAX)
+		n->replicas[replica_index(fs)].store = r < 0 ? NULL : *ret_s;
 	if (fs == SIM_FS)
 		n->store = r < 0 ? NULL : *ret_s;
 	/* A run is shorter than the product's period. */
@@ -94,9 +94,9 @@ void __wrap_store_close(struct store *s)
 {
 	struct node *n = (struct node *)os_self;
 
-	for (size_t fs = 0; s && n && fs < REPLICAS_MAX; fs++)
-		if (n->replicas[fs].store == s)
-			memset(&n->replicas[fs], 0, sizeof(n->replicas[fs]));
+	for (size_t i = 0; s && n && i < REPLICAS_MAX; i++)
+		if (n->replicas[i].store == s)
+			memset(&n->replicas[i], 0, sizeof(n->replicas[i]));
 	__real_store_close(s);
 }
 

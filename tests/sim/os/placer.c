@@ -46,10 +46,16 @@ static void want(struct placer *pl, const char *what, enum config_cmd type, cons
 
 /* ---- what he wants ---- */
 
+/* The data volumes come behind all others. */
+static size_t nr_visible(const struct config *c)
+{
+	return c->nr_fs - c->nr_volumes_made;
+}
+
 static void choose_further(struct placer *pl, const struct config *c, uint32_t node)
 {
 	size_t further = c->nr_fs - pl->nr_fs_at_first;
-	uint32_t fs = further ? c->fs[c->nr_fs - between(pl, 1, (uint32_t)further)].id : 0;
+	uint32_t fs = further ? c->fs[nr_visible(c) - between(pl, 1, (uint32_t)further)].id : 0;
 	char name[16];
 
 	snprintf(name, sizeof(name), "further%u", pl->nr_named++);
@@ -88,7 +94,7 @@ static void choose_any(struct placer *pl, const struct config *c)
 /* The next order that puts something back, if anything is to be. */
 static void choose_to_restore(struct placer *pl, const struct config *c)
 {
-	uint32_t last = c->fs[c->nr_fs - 1].id;
+	uint32_t last = c->fs[nr_visible(c) - 1].id;
 
 	for (uint32_t node = 1; node <= SIM_NODES; node++)
 		if (!config_node_stores(c, node))

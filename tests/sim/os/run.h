@@ -15,7 +15,13 @@
 #include "tests/sim/sim.h"
 
 enum { MACHINES_MAX = SIM_MACHINES_MAX, SECOND_FS = SIM_FS + 1, SPREAD_FS = 3 /* So many has WORK_SPREAD, with the root. */ };
-enum { REPLICAS_MAX = 1024 }; /* The data volumes have lower ids. */
+enum { REPLICAS_MAX = 4 };
+
+/* 0 for the root filesystem, and a data volume's number for that. Others have REPLICAS_MAX or more. */
+static inline uint32_t replica_index(uint32_t fs)
+{
+	return fs == SIM_FS ? 0 : fs - CONFIG_VOLUME_BASE;
+}
 
 struct run;
 
@@ -38,7 +44,7 @@ struct node {
 	struct {
 		struct store *store;
 		bool is_in_sync;
-	} replicas[REPLICAS_MAX]; /* the same by filesystem */
+	} replicas[REPLICAS_MAX]; /* the same by replica_index() */
 	void (*ended)(struct node *n); /* by itself */
 };
 

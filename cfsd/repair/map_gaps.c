@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "cfsd/store/checksum.h"
+#include "cfsd/store/store_repair.h"
 #include "common/array.h"
 #include "fs/ops/content.h"
 
@@ -62,10 +63,34 @@ static int list_gaps(const struct fs_view *view, const struct inode *in,
 
 /* ---- what the backing file lacks ---- */
 
+/* The recovery would take a short file for one whose last writes were not synced. */
+static bool is_left_to_healing(const struct search *s, uint64_t off, uint64_t end)
+{
+	return store_repair_is_exact(store_view(s->store)) &&
+	       lengths_lacks(store_lengths(s->store), s->ino, off, end);
+}
+
+/* A move that has taken a part of the block at OFF has left zeros in it, and no hole. */
+static int search_edge(struct search *s, uint64_t off)
+{
+	const uint64_t block = off / BLOCK_SIZE;
+	struct checksum_row row;
+	uint8_t bytes[BLOCK_SIZE];
+	int r = checksum_row_load(s->checksums, s->ino, block / CHUNK_BLOCKS, &row);
+	const uint64_t sum = row.sums[block % CHUNK_BLOCKS];
+
+	if (r < 0 || !checksum_is_real(sum) ||
+	    checksums_read_raw(s->checksums, s->ino, block, 1, bytes) < 0 ||
+	    bytes[off % BLOCK_SIZE] || checksum_of(bytes) == sum)
+		return r;
+	s->has_damage = true;
+	r = checksums_mark_damaged(s->checksums, s->ino, row.chunk, UINT64_C(1) << block % CHUNK_BLOCKS);
+	return MIN(r, 0);
+}
+
 /* OFF..END lies in one chunk, and the disk has all of it or, with IS_ABSENT, none. */
 static int search_chunk(struct search *s, uint64_t off, uint64_t end, bool is_absent)
 {
-	const struct lengths *lengths = store_lengths(s->store);
 	struct checksum_row row;
 	uint64_t damaged = 0;
 	int r = checksum_row_load(s->checksums, s->ino, off / CHUNK_SIZE, &row);
@@ -78,7 +103,7 @@ static int search_chunk(struct search *s, uint64_t off, uint64_t end, bool is_ab
 		if (sum == CHECKSUM_NONE)
 			r = add_range(s->lost, off, next);
 		else if (is_absent && !(off % BLOCK_SIZE) && checksum_is_real(sum) &&
-			 sum != s->sum_of_zeros && !lengths_lacks(lengths, s->ino, off, next))
+			 sum != s->sum_of_zeros && !is_left_to_healing(s, off, next))
 			damaged |= UINT64_C(1) << index;
 	}
 	if (!r && damaged)
@@ -98,6 +123,8 @@ static int search_disk(struct search *s, uint64_t off, uint64_t end)
 		r = d->ops->seek(d, s->ino, off, !is_absent, &until);
 		r = r == -ENXIO ? 0 : r;
 		until = MIN(until, end);
+		if (!r && !is_absent && until > MAX(off, object_sizes()->kept))
+			r = search_edge(s, MAX(off, object_sizes()->kept)) ?: search_edge(s, until - 1);
 		for (uint64_t next; !r && off < until && (is_absent || s->needs_sums); off = next) {
 			next = MIN((off / CHUNK_SIZE + 1) * CHUNK_SIZE, until);
 			r = search_chunk(s, off, next, is_absent);

@@ -147,6 +147,16 @@ static int take_bytes(struct map_refill *rf)
 	return MIN(r, 0);
 }
 
+/* A move changes the stamp and not the version, so the inode was not taken for it. */
+static bool source_has_later_moves(const struct map_refill *rf, const struct inode *ours,
+				   const struct inode *theirs)
+{
+	return !rf->has_current_inodes && ours->change == theirs->change &&
+	       ours->ctime == theirs->ctime && theirs->stamp.lsn >= ours->stamp.lsn &&
+	       rf->theirs.has_head && rf->theirs.fits_head &&
+	       rf->theirs.last_serial > rf->ours.last_serial;
+}
+
 /* If our inode may be outdated, our rows may be newer than its stamp. */
 static int take_map(struct map_refill *rf, const struct inode *ours)
 {
@@ -164,6 +174,8 @@ static int take_map(struct map_refill *rf, const struct inode *ours)
 		    rf->theirs.last_serial >= rf->ours.last_serial + is_whole)
 			return replace_map(rf, false);
 	}
+	if (r && source_has_later_moves(rf, ours, &theirs))
+		return replace_map(rf, false);
 	return is_whole || (rf->ours.has_head && rf->ours.fits_head) ? 0 : take_rows(rf);
 }
 

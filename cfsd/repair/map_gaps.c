@@ -84,7 +84,8 @@ static int search_edge(struct search *s, uint64_t off)
 	    bytes[off % BLOCK_SIZE] || checksum_of(bytes) == sum)
 		return r;
 	s->has_damage = true;
-	r = checksums_mark_damaged(s->checksums, s->ino, row.chunk, UINT64_C(1) << block % CHUNK_BLOCKS);
+	r = checksums_mark_damaged(s->checksums, s->ino, row.chunk,
+				   UINT64_C(1) << block % CHUNK_BLOCKS);
 	return MIN(r, 0);
 }
 
@@ -124,7 +125,8 @@ static int search_disk(struct search *s, uint64_t off, uint64_t end)
 		r = r == -ENXIO ? 0 : r;
 		until = MIN(until, end);
 		if (!r && !is_absent && until > MAX(off, object_sizes()->kept))
-			r = search_edge(s, MAX(off, object_sizes()->kept)) ?: search_edge(s, until - 1);
+			r = search_edge(s, MAX(off, object_sizes()->kept)) ?:
+				    search_edge(s, until - 1);
 		for (uint64_t next; !r && off < until && (is_absent || s->needs_sums); off = next) {
 			next = MIN((off / CHUNK_SIZE + 1) * CHUNK_SIZE, until);
 			r = search_chunk(s, off, next, is_absent);

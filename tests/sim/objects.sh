@@ -14,3 +14,5 @@ fi
 timeout 1200 "$sim" --seeds "1-$((1 + seeds / 20))" --scenario snapshots+object-ambush
 timeout 1200 "$sim" --seeds "1-$((1 + seeds / 40))" --scenario objects+upgrade
 timeout 1200 "$sim" --seeds "1-$((1 + seeds / 8))" --scenario objects+crossed
+# Logs that lose their ends take rows back, after the backing files have given up the bytes.
+timeout 1200 "$sim" --seeds "1-$((1 + seeds / 16))" --scenario objects+crossed/log,bad-sector,log,bad-sector

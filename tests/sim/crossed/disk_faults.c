@@ -355,7 +355,8 @@ static void pick_target(struct stage *s)
 /* Mostly a replica on which the filesystem depends while the event has taken another out. */
 static uint32_t pick_victim(struct stage *s)
 {
-	unsigned left = (s->target == SIM_FS ? s->tally->members : s->volumes[replica_index(s->target)].members) &
+	unsigned left = (s->target == SIM_FS ? s->tally->members :
+					       s->volumes[replica_index(s->target)].members) &
 			~s->struck;
 
 	return stage_pick(s,

@@ -74,8 +74,9 @@ static void judge_piece(struct readback *rb, const struct tally_file *f, unsigne
 		rb->is_uncertain[f->id - 1] = true;
 	else if (version < 0)
 		note(rb, WRONG_RESULT, "piece %u of inode %" PRIu64 " has wrong bytes", i, f->ino);
-	else if (!version && p->synced && p->was_moved && is_in_file)
-		note(rb, WRONG_RESULT, "piece %u of inode %" PRIu64 " was moved, and is zeros", i, f->ino);
+	else if (!version && p->synced && p->was_moved && !p->may_be_hole && is_in_file)
+		note(rb, WRONG_RESULT, "piece %u of inode %" PRIu64 " was moved, and is zeros", i,
+		     f->ino);
 	else if (version < p->synced)
 		note(rb, p->copies.meta ? WRONG_RESULT : EXPLAINED,
 		     "piece %u of inode %" PRIu64 " has version %" PRId64 ", and %u was synced", i,
@@ -95,7 +96,8 @@ static void read_file(struct readback *rb, int fd, const struct tally_file *f)
 			     "block %u of inode %" PRIu64 " gives %s", first / BLOCK_PIECES, f->ino,
 			     strerrorname_np(-r));
 		for (unsigned i = 0; r >= 0 && i < BLOCK_PIECES; i++)
-			judge_piece(rb, f, first + i, bytes + i * PIECE_BYTES, i * PIECE_BYTES < (unsigned)r);
+			judge_piece(rb, f, first + i, bytes + i * PIECE_BYTES,
+				    i * PIECE_BYTES < (unsigned)r);
 	}
 }
 

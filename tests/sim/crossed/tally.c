@@ -140,6 +140,8 @@ void tally_write(struct tally *t, struct tally_file *f, unsigned first, unsigned
 		 uint8_t *buf)
 {
 	tally_follow(t);
+	for (unsigned i = 0; i < first; i++)
+		f->pieces[i].may_be_hole |= !f->pieces[i].copies.meta;
 	for (unsigned i = first; i < first + count; i++, buf += PIECE_BYTES) {
 		struct piece *p = &f->pieces[i];
 

@@ -28,6 +28,7 @@ struct copies {
 struct piece {
 	uint32_t written, synced; /* versions; 0 is a hole */
 	bool was_moved; /* Its row may be lost, but that must not uncover the hole below. */
+	bool may_be_hole; /* A loss may have cut it off before a write behind it. */
 	struct copies copies;
 };
 

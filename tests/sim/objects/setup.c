@@ -63,6 +63,9 @@ void objects_configure(struct run *r, struct config *c)
 	sizes = (struct object_sizes){ .kept = CONTENT_HEAD, .smallest_part = SMALLEST };
 	sizes.chunk = (uint32_t)DISK_PAGE << world_between(w, r->scenario.is_crossed, 3);
 	sizes.smallest = (uint32_t)SMALLEST << world_between(w, 0, 3);
+	/* A repair finds a lost part by its hole, which one of the real size always leaves. */
+	if (r->scenario.is_crossed)
+		sizes.smallest_part = DISK_PAGE;
 	sizes.rows_at_once = (uint32_t)world_between(w, 1, 3);
 	longest_quiet_ms = world_between(w, 0, world_chance(w, 500000) ? 20 : 400);
 	longest_pause_ms = world_between(w, 10, 300);
@@ -85,7 +88,9 @@ bool objects_are_whole(const struct run *r)
 		if (fs->is_data && fs->nr_in_sync < MAX(fs->copies, fs->nr_members))
 			return false;
 		for (size_t i = 0; fs->is_data && i < fs->nr_members; i++)
-			if (!r->nodes[fs->members[i] - 1]->replicas[replica_index(fs->id)].is_in_sync)
+			if (!r->nodes[fs->members[i] - 1]
+				     ->replicas[replica_index(fs->id)]
+				     .is_in_sync)
 				return false;
 	}
 	return true;

@@ -138,7 +138,8 @@ void watch_recovered(struct store *s)
 	os_self->is_watched = true;
 	for (uint32_t i = 1; i < REPLICAS_MAX; i++)
 		if (n->replicas[i].store == s)
-			objects_survey_volume(&n->run->sim, n->p.node_id, CONFIG_VOLUME_BASE + i, s);
+			objects_survey_volume(&n->run->sim, n->p.node_id, CONFIG_VOLUME_BASE + i,
+					      s);
 	os_self->is_watched = false;
 }
 

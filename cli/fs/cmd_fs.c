@@ -246,7 +246,8 @@ int cmd_fs(int argc, char **argv)
 	cli_parse(argc, argv, options, parse,
 		  "Creates and destroys the filesystems of the cluster, and chooses their replicas "
 		  "and servers while they are in use.\v"
-		  "SETTING is ack=copies|node, copies=N, rate=SIZE, spread=on|off|auto or spread-after=TIME.\n"
+		  "SETTING is ack=copies|node, copies=N, rate=SIZE, spread=on|off|auto, spread-after=TIME, "
+		  "tier=NAME|none or cold-after=TIME.\n"
 		  "A command that copies or moves shows its progress. The work continues if the "
 		  "command is interrupted. To empty a node, use cfs drain.",
 		  &w);

@@ -197,6 +197,24 @@ static void give_orders(struct scrubs *s, const struct options *o, bool *was_run
 
 /* ---- the report ---- */
 
+static void mark_users_of_damaged_volumes(struct scrubs *s)
+{
+	const struct config *c = s->node->config;
+	unsigned pools = 0;
+
+	for (const struct integrity *it = s->list; it < s->list + s->nr; it++) {
+		const struct config_fs *fs = config_fs_by_id(c, it->fs);
+
+		if (fs && fs->is_data && integrity_is_damaged(it))
+			pools |= 1u << fs->copies;
+	}
+	for (struct integrity *it = s->list; pools && it < s->list + s->nr; it++) {
+		const struct config_fs *fs = config_fs_by_id(c, it->fs);
+
+		it->has_damaged_volume = fs && fs_spread_pools(s->node, fs) & pools;
+	}
+}
+
 /* Such data volumes are only counted. */
 static bool is_unremarkable(const struct integrity *it)
 {
@@ -290,6 +308,7 @@ static int run(struct cli_node *n, const struct options *o)
 		give_orders(&s, o, was_running);
 	if (!o->mode)
 		scrubs_wait(&s);
+	mark_users_of_damaged_volumes(&s);
 	return report(&s, o, paths);
 }
 

@@ -440,7 +440,7 @@ static int destroy_volume(const struct cli_node *n, const struct fs_args *a, con
 	if (r < 0)
 		cli_explain("fs", n, r);
 	else
-		printf("%s is destroyed. %s\n", fs->name, INTEGRITY_FIND_PARTS);
+		printf("%s is destroyed: %s\n", fs->name, INTEGRITY_FIND_MISSING);
 	return r < 0;
 }
 

@@ -14,7 +14,7 @@
 
 enum scrub_result scrub_result_of(const struct integrity *it)
 {
-	if (integrity_is_damaged(it))
+	if (integrity_is_damaged(it) || it->has_damaged_volume)
 		return SCRUB_RESULT_DAMAGED;
 	if (it->err)
 		return SCRUB_RESULT_UNKNOWN;
@@ -198,11 +198,14 @@ void scrub_report_print(FILE *out, const struct integrity *it, const struct scru
 			titles[result]);
 	print_runs(out, it);
 	print_server_faults(out, it);
+	if (it->has_damaged_volume)
+		fprintf(out,
+			"  Its large files may have parts on the damaged data volumes below.\n");
 	for (size_t i = 0; i < it->nr_replicas; i++)
 		print_replica(out, &it->replicas[i]);
 	if (paths->nr && it->is_data)
 		fprintf(out, "  %s\n  Restore or remove them, and the snapshots that have them.\n",
-			INTEGRITY_FIND_PARTS);
+			INTEGRITY_FIND_DAMAGED);
 	else if (paths->nr)
 		print_files(out, it, paths);
 	if (scrub_run_left_damage(&it->last) || scrub_run_left_damage(&it->running))

@@ -13,8 +13,9 @@
 enum { INTEGRITY_INODES_MAX = 16, INTEGRITY_DATE_LEN = 32 };
 
 /* A data volume does not know whose files its objects are. */
-#define INTEGRITY_FIND_PARTS \
-	"Reading a file that lacks a part fails, so this names them: " \
+#define INTEGRITY_FIND_MISSING "cfs fs lost-files NAME lists the files that lack a part"
+#define INTEGRITY_FIND_DAMAGED \
+	"To name the files with damaged parts, read them: " \
 	"find /cluster -type f -size +1M -exec cat {} + >/dev/null"
 
 struct scrub_run {
@@ -49,6 +50,7 @@ struct integrity {
 	uint32_t fs; /* 0: integrity_ask() passes this entry over */
 	char name[CONFIG_NAME_MAX];
 	bool is_data;
+	bool has_damaged_volume; /* among those that it uses; set by cfs scrub */
 	/* For the server. Becomes SCRUB_QUERY when the server has carried it out. */
 	enum scrub_action action;
 	uint64_t value;

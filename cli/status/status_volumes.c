@@ -85,6 +85,6 @@ void status_print_volume_losses(const struct status *s)
 	for (unsigned cause = 1; cause; cause <<= 1)
 		if (causes & cause)
 			printf("  - %s\n", loss_cause_text(cause));
-	printf("%s\nRestore or remove them. Then run cfs fs acknowledge-loss %s as root.\n",
-	       INTEGRITY_FIND_PARTS, CONFIG_ALL_VOLUMES);
+	printf("%s. %s\nRestore or remove them. Then run cfs fs acknowledge-loss %s as root.\n",
+	       INTEGRITY_FIND_MISSING, INTEGRITY_FIND_DAMAGED, CONFIG_ALL_VOLUMES);
 }

@@ -71,10 +71,24 @@ cfs drain node4
 every '"node4" not in v["members"]' || fail "node4 has replicas"
 end_if_short
 
-step "a node with the only replicas is given up"
+step "damage on a data volume counts for its filesystems"
 cfs drain --undo node4
 must_say "warning" cfs fs create one --at /cluster/one --on node1 --copies 1 --spread on
 eventually 60 "six more volumes a disk" has_volumes 32
+cfs fs set one spread-after=1s
+on node1 sh -c 'seq 4000000 >/cluster/one/file; sync /cluster/one/file'
+eventually 60 "the file is spread" has_spread one
+# shellcheck disable=SC2016
+for node in node{1..4}; do
+	on "$node" sh -c 'for object in $(find /var/lib/cfs/fs/1?????????/data -name "*0002" -size +2k); do
+		echo damage | dd of=$object conv=notrunc status=none; done'
+done
+must_say "^one: DAMAGE REMAINS" cfs scrub one
+must_say "DATA LOSS: .* data volumes" cfs status
+on node1 rm /cluster/one/file
+eventually 60 "the damage has gone with the file" cfs scrub .data
+
+step "a node with the only replicas is given up"
 lab kill node4
 eventually 15 "node4 is down" is_state node4 DOWN
 must_say "DOWN: .*data volume" cfs status --check

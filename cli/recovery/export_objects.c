@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cfsd/readonly/store_readonly.h"
+#include "cli/recovery/export_tiers.h"
 #include "cli/recovery/replica.h"
 #include "cluster/identity/disk_table.h"
 #include "cluster/identity/recovery.h"
@@ -40,6 +41,7 @@ struct export_objects {
 	const struct config *config;
 	struct volume_replica *replicas;
 	size_t nr_replicas, nr_open;
+	struct export_tiers tiers;
 	struct cached_object cached[CACHED_MAX];
 	size_t nr_loaded;
 	uint32_t *lacking; /* places; common/by_id.h */
@@ -123,6 +125,7 @@ void export_objects_free(struct export_objects *all)
 	}
 	for (size_t i = 0; i < CACHED_MAX; i++)
 		free(all->cached[i].bytes);
+	export_tiers_release(&all->tiers);
 	free(all->replicas);
 	free(all->lacking);
 	free(all);
@@ -244,7 +247,10 @@ static const struct cached_object *load(struct export_objects *all, const struct
 	if (!slot->bytes)
 		return NULL;
 	slot->object = *o;
-	slot->is_found = read_from_volume(all, slot);
+	if (o->place & PLACE_TIER)
+		slot->is_found = export_tiers_read(&all->tiers, all->config, o, slot->bytes);
+	else
+		slot->is_found = read_from_volume(all, slot);
 	if (!slot->is_found)
 		(void)BY_ID_ADD(all->lacking, all->nr_lacking, o->place);
 	return slot;
@@ -269,8 +275,7 @@ void export_objects_report(const struct export_objects *all)
 		char holders[REPLICA_HOLDERS_SIZE];
 
 		if (place & PLACE_TIER)
-			print_error("cfs export: objects in tier %" PRIu32 " cannot be read\n",
-				    place & ~PLACE_TIER);
+			export_tiers_report(all->config, place & ~PLACE_TIER);
 		else
 			print_error("cfs export: objects of data volume %" PRIu32
 				    " are missing or damaged here: "

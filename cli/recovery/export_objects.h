@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Reads objects for an export, from the replicas of data volumes that this machine can open. */
+/* Reads objects for an export, from tiers and from the data volumes that this machine can open. */
 #ifndef CFS_CLI_EXPORT_OBJECTS_H
 #define CFS_CLI_EXPORT_OBJECTS_H
 

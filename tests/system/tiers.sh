@@ -12,7 +12,7 @@ trap lab_cleanup EXIT
 tier() { on node1 cfs tier show cold --json | python3 -c "import json, sys; t = json.load(sys.stdin); print($1)"; }
 holds() { [[ $(tier 't["bytes"] / 2**20, t["garbage"], t["complete"]') == "$1.0 0 True" ]]; } # MIB
 has_state() { [[ $(tier 't["state"]') == "$1" ]]; }
-objects() { s3_keys_in "$folder" | sed -n '/\/00000001-/p'; }
+objects() { s3_keys_in "$folder" | sed -n '/\/0000000[12]-/p'; }
 add() { s3_keys "$1" | on node1 cfs tier add cold "$2" --endpoint "$S3_HOST:$S3_PORT"; } # KEYS URL
 use_keys() { s3_keys "$1" | on node2 cfs tier set cold --credentials -; }
 # Direct I/O, since a cache would hide where the data comes from.
@@ -100,10 +100,17 @@ equals_twin waits
 eventually 60 "the tier works" has_state ok
 must_be "the number of warnings" "$(lab log node1 | grep -c 'cold cannot be used')" 1
 
-step "deleted files free the bucket"
+step "deleted files and filesystems free the bucket"
 on node1 rm /cluster/waits /cluster/new
 eventually 60 "the tier is empty" holds 0
 must_be "the bucket's content" "$(objects)" ""
+on node2 cfs fs create other --at /cluster/other --spread auto
+on node2 cfs fs set other spread-after=1s cold-after=1s
+on node1 cp /tmp/new /cluster/other
+eventually 60 "a new filesystem uses the tier" holds 3
+on node2 cfs fs destroy other --force --yes
+is_swept() { [[ -z $(objects) ]]; }
+eventually 60 "its objects are deleted" is_swept
 
 step "a damaged object gives EIO"
 cool 11
@@ -116,14 +123,21 @@ s3_file "$key" -o /dev/null -T /tmp/object
 eventually 60 "the restored object is read" equals_twin back
 on node1 cfs fs acknowledge-loss root
 
-step "a recovered cluster reads the tier, and deletes nothing until it claims it"
+step "an export reads the tier, or names the files that lack a part"
 eventually 60 "the tier is empty" holds 0
 create last 8
 cool 18
 before=$(objects)
 for node in node1 node2 node3; do lab kill $node; done
 on node1 umount -l /cluster
-on node1 cfs recover --yes
+on node1 sh -ec 'cfs export >/tmp/tar; mkdir /tmp/x; cd /tmp/x; tar xf ../tar; cmp back ../back; cmp last ../last'
+s3_traffic reject with tcp reset
+said=$(on node1 sh -c '! cfs export 2>&1 >/tmp/tar')
+[[ $said == *"tier cold: "*back*last* ]] || fail "cfs export said: $said"
+s3_traffic accept
+
+step "a recovered cluster reads the tier, and deletes nothing until it claims it"
+on node1 cfs recover --yes >/dev/null
 lab start node1
 equals_twin back
 must_fail "cfs tier set cold --claim" on node1 sh -c '! cfs status'
@@ -145,6 +159,8 @@ shown=$(
 must_fail root on node1 setpriv --reuid 1234 --clear-groups cfs tier list
 
 step "a removal brings the data back, and leaves only foreign keys"
+# Orphans, for more than one page of a listing.
+s3_file "${folder}00000009-0000000000000000-0000000000000000-0000000000000[100-399]" -T /tmp/s3/cert >/dev/null
 on node1 cfs tier remove cold
 must_be "the folder's content" "$(s3_keys_in "$folder")" "${folder}notes"
 s3_file foreign -o /dev/null

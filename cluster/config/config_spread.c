@@ -54,12 +54,6 @@ bool config_pool_is_used(const struct config *c, unsigned copies)
 	return false;
 }
 
-/* With one copy, any dead node would take a part of every large file. */
-bool config_fs_awaits_spread(const struct config_fs *fs)
-{
-	return fs->spread == SPREAD_AUTO && fs->copies > 1 && !fs->chosen;
-}
-
 uint64_t config_fs_rate(const struct config *c, const struct config_fs *fs)
 {
 	uint64_t rate = fs->rate;

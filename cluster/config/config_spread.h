@@ -27,7 +27,12 @@ size_t config_nr_volumes_left(const struct config *c);
 bool config_fs_spreads_to(const struct config_fs *fs, const struct config_fs *volume);
 bool config_pool_is_used(const struct config *c, unsigned copies);
 /* Will FS begin to spread by itself, once there are more disks than replicas? */
-bool config_fs_awaits_spread(const struct config_fs *fs);
+static inline bool config_fs_awaits_spread(const struct config_fs *fs)
+{
+	/* With one copy, any dead node would take a part of every large file. */
+	return fs->spread == SPREAD_AUTO && fs->copies > 1 && !fs->chosen;
+}
+
 /* FS->rate. A data volume has the lowest that is set for a filesystem that spreads to it. */
 uint64_t config_fs_rate(const struct config *c, const struct config_fs *fs);
 const char *spread_mode_name(enum spread_mode mode);

@@ -2,6 +2,9 @@
 /* Whatever keys of a map are lost, a file gives its own bytes or EIO, and no object is deleted. */
 #include <criterion/criterion.h>
 #include <errno.h>
+#include <glob.h>
+#include <stdio.h>
+#include <unistd.h>
 
 #include "cfsd/repair/census.h"
 #include "cfsd/repair/interrupted.h"
@@ -12,11 +15,13 @@
 #include "cfsd/store/copy_state.h"
 #include "cfsd/store/damage.h"
 #include "cfsd/store/store_repair.h"
+#include "common/text_file.h"
 #include "fs/objects/catalog.h"
 #include "fs/objects/map.h"
 #include "fs/objects/translate.h"
 #include "fs/ops/content.h"
 #include "tests/lib/fs_fixture.h"
+#include "tests/lib/tmpdir.h"
 
 /* The file has a piece in its backing file, two in objects, and another in its backing file. */
 enum { PIECE = 4 * BLOCK_SIZE, SIZE = 4 * PIECE, WRITER = 7, INO = 2 };
@@ -327,4 +332,50 @@ Test(map_repair, objects_are_not_counted_as_holes)
 	view.has_maps = true;
 	cr_assert_eq(content_measure(&view, &in, &f.txn), 0);
 	cr_assert_eq(in.nr_holes, 0);
+}
+
+/* Each opening turns the changes of the one before into a table. */
+static bool has_whole_maps_without_table_of(const struct meta_key *key)
+{
+	struct fs_view view;
+	struct tmpdir dir;
+	struct meta *m;
+	glob_t tables;
+	bool is_whole;
+	BATCH_SCOPE(b);
+
+	tmpdir_make(&dir);
+	batch_put_key(&b, key, "x", 1);
+	for (int i = 0; i < 2; i++, b.len = 0) {
+		cr_assert_eq(meta_leveldb_open(PATH_JOIN(dir.path, "meta"), &m), 0);
+		cr_assert_eq(meta_commit(m, &b, true), 0);
+		m->ops->close(m);
+	}
+	cr_assert_eq(store_repair_disk(dir.path), 0);
+	cr_assert_eq(glob(PATH_JOIN(dir.path, "meta/*.ldb"), 0, NULL, &tables), 0);
+	cr_assert_eq(truncate(tables.gl_pathv[0], 10), 0);
+	globfree(&tables);
+	cr_assert_eq(store_repair_disk(dir.path), 0);
+	cr_assert_eq(meta_leveldb_open(PATH_JOIN(dir.path, "meta"), &m), 0);
+	view = meta_view(m);
+	is_whole = store_repair_has_whole_map(&view, INO);
+	m->ops->close(m);
+	tmpdir_remove(&dir);
+	return is_whole;
+}
+
+Test(map_repair, a_damaged_table_ends_what_an_earlier_repair_has_proven)
+{
+	cr_assert_not(has_whole_maps_without_table_of(KEY_MAP_ROW(INO, SIZE)));
+}
+
+Test(map_repair, preallocated_space_stays_readable_if_the_map_is_proven)
+{
+	txn_punch(&f.txn, INO, PIECE, SIZE / 2);
+	memset(expected + PIECE, 0, SIZE / 2);
+	commit();
+	lose_all("g");
+	refill();
+	repair();
+	cr_assert(!count_unreadable() && store_repair_is_exact(&keys));
 }

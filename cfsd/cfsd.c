@@ -166,14 +166,15 @@ static bool lease_valid(void *ctx, uint32_t fs, uint64_t epoch)
 {
 	struct cfsd *d = ctx;
 
-	return cluster_lease_valid(d->cluster, fs, epoch);
+	return !disks_is_cut_off(d->disks, fs) && cluster_lease_valid(d->cluster, fs, epoch);
 }
 
 static void report(void *ctx, const struct lease_position *pos)
 {
 	struct cfsd *d = ctx;
 
-	cluster_report_position(d->cluster, pos);
+	if (!disks_is_cut_off(d->disks, pos->fs))
+		cluster_report_position(d->cluster, pos);
 }
 
 static struct wire_logpos floor_of(void *ctx, uint32_t fs, uint64_t epoch)

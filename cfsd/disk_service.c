@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cfsd/disks/disk_admin.h"
+#include "cfsd/service/disk_io.h"
 #include "cluster/member/cluster.h"
 #include "common/cleanup.h"
 #include "common/log.h"
@@ -37,6 +38,20 @@ static void evict(struct disk_service *s, const struct cmd_fs_place *cmd)
 	wire_writer_release(&w);
 }
 
+static void cut_off_replicas(struct cfsd *d)
+{
+	for (size_t i = 0; i < d->config->nr_fs; i++) {
+		const struct config_fs *fs = &d->config->fs[i];
+		struct lease_position lost;
+
+		if (fs->nr_members < 2 || !config_fs_is_member(fs, d->id.id) ||
+		    !disks_cut_off(d->disks, fs->id, fs->nr_in_sync == 1 && fs->server == d->id.id))
+			continue;
+		lost = disk_io_lost_position(d->disks, fs);
+		cluster_report_position(d->cluster, &lost);
+	}
+}
+
 static void look(uv_timer_t *timer)
 {
 	struct disk_service *s = timer->data;
@@ -49,6 +64,7 @@ static void look(uv_timer_t *timer)
 		return;
 	while (disk_report_event(d->disks, &s->told, self->name, &draft))
 		d->happened(d, &draft.event);
+	cut_off_replicas(d);
 	if (!s->is_evicting && disk_report_eviction(d->disks, d->config, self->id, &cmd))
 		evict(s, &cmd);
 }
@@ -74,8 +90,9 @@ static void change(uv_work_t *work)
 {
 	struct disk_service *s = work->data;
 
-	s->refusal = s->action == DISK_ADD ? disk_admin_add(s->cfsd->disks, s->dir) :
-					     disk_admin_remove(s->cfsd->disks, s->dir);
+	s->refusal = s->action == DISK_ADD ?
+			     disk_admin_add(s->cfsd->disks, s->dir) :
+			     disk_admin_remove(s->cfsd->disks, s->action == DISK_GIVE_UP, s->dir);
 }
 
 static void changed(uv_work_t *work, int cancelled)
@@ -105,7 +122,7 @@ static void on_control(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 	const char *refusal;
 
 	(void)conn;
-	if (!s->cfsd->config || m->action > DISK_REMOVE) {
+	if (!s->cfsd->config || m->action > DISK_GIVE_UP) {
 		rpc_reply(rq, s->cfsd->config ? -EINVAL : -EAGAIN, NULL);
 		return;
 	}

@@ -162,6 +162,7 @@ static const char *enter(struct disks *ds, uint32_t disk, const struct disk_entr
 	if (disks_set_entry(ds, disk, entry) < 0)
 		return UNSAVED;
 	ds->health[disk].space = space;
+	ds->health[disk].is_given_up = false;
 	disks_forget_failed_moves(ds);
 	r = atomic_exchange(&ds->is_managed, true) ? disk_watcher_start(ds, disk) :
 						     start_threads(ds);
@@ -242,7 +243,7 @@ const char *disk_admin_add(struct disks *ds, const char *dir)
 
 /* ---- removing ---- */
 
-const char *disk_admin_remove(struct disks *ds, char dir[PATH_MAX])
+const char *disk_admin_remove(struct disks *ds, bool gives_up, char dir[PATH_MAX])
 {
 	uint32_t disk = find_by_dir(ds, dir);
 	struct disk_entry entry;
@@ -255,6 +256,8 @@ const char *disk_admin_remove(struct disks *ds, char dir[PATH_MAX])
 
 	if (disk == DISK_NONE || !*ds->table.disks[disk].dir)
 		return "it is not a disk of this node: see cfs disk list";
+	if (gives_up && !ds->health[disk].error)
+		return "it has not failed, so its replicas can move: omit --give-up";
 	for (uint32_t i = 0; i < DISKS_MAX; i++)
 		has_other |= i != disk && *ds->table.disks[i].dir && !ds->table.disks[i].is_retired;
 	if (!has_other)
@@ -263,6 +266,7 @@ const char *disk_admin_remove(struct disks *ds, char dir[PATH_MAX])
 	entry.is_retired = true;
 	if (disks_set_entry(ds, disk, &entry) < 0)
 		return UNSAVED;
+	ds->health[disk].is_given_up |= gives_up;
 	ds->move.is_cancelled |= ds->move.to == disk;
 	disks_forget_failed_moves(ds);
 	snprintf(dir, PATH_MAX, "%s", entry.dir);

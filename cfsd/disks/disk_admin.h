@@ -11,6 +11,6 @@ int disk_admin_start(struct disks *ds);
 /* These return NULL, or the cause and remedy of a refusal, as a constant. */
 const char *disk_admin_add(struct disks *ds, const char *dir);
 /* The mover then empties the disk. DIR becomes the name that the disk has in the table. */
-const char *disk_admin_remove(struct disks *ds, char dir[PATH_MAX]);
+const char *disk_admin_remove(struct disks *ds, bool gives_up, char dir[PATH_MAX]);
 
 #endif

@@ -14,6 +14,7 @@
 #include "cfsd/store/store.h"
 #include "cluster/config/config.h"
 #include "common/cleanup.h"
+#include "common/clock.h"
 #include "common/fault.h"
 #include "common/file.h"
 #include "common/file_tree.h"
@@ -65,7 +66,7 @@ static bool is_ahead(const struct job *j)
 
 	if (!rate && !j->ds->table.disks[j->ds->move.from].is_retired)
 		rate = BALANCE_RATE;
-	return j->is_paced && rate && disks_now_ms() - j->paced_ms < j->paced_bytes * 1000 / rate;
+	return j->is_paced && rate && monotonic_ms() - j->paced_ms < j->paced_bytes * 1000 / rate;
 }
 
 static int pace(void *ctx, uint64_t bytes)
@@ -84,7 +85,7 @@ static int pace(void *ctx, uint64_t bytes)
 	if (j->paced_bytes >= PACE_BYTES) {
 		while (!m->is_cancelled && is_ahead(j))
 			sleep_unlocked(j->ds, STEP_MS);
-		j->paced_ms = disks_now_ms();
+		j->paced_ms = monotonic_ms();
 		j->paced_bytes = 0;
 	}
 	j->paced_bytes += bytes;
@@ -96,10 +97,10 @@ static int pace(void *ctx, uint64_t bytes)
 static int ask_replica(struct disks *ds, enum disk_move_step step)
 {
 	LOCK_SCOPE(&ds->lock);
-	const uint64_t end_ms = disks_now_ms() + CLOSE_WAIT_MS;
+	const uint64_t end_ms = monotonic_ms() + CLOSE_WAIT_MS;
 
 	ds->move.step = step;
-	while (ds->move.step == step && !ds->move.is_cancelled && disks_now_ms() < end_ms)
+	while (ds->move.step == step && !ds->move.is_cancelled && monotonic_ms() < end_ms)
 		sleep_unlocked(ds, STEP_MS);
 	ds->move.is_cancelled |= ds->move.step == step;
 	return ds->move.is_cancelled ? -ECANCELED : 0;
@@ -110,7 +111,7 @@ static int copy_while_open(struct job *j)
 	int r = ask_replica(j->ds, DISK_MOVE_STARTING);
 
 	j->is_paced = true;
-	j->paced_ms = disks_now_ms();
+	j->paced_ms = monotonic_ms();
 	if (!r)
 		r = replica_copy_all(&j->copy) ?: fault_hit(FAULT_disk_move_copied);
 	/* The later passes have to outrun the writers. */
@@ -216,7 +217,7 @@ static void move(struct disks *ds, struct replica_place place, uint32_t to)
 			 disk_error_text(r));
 	s = disks_state(ds, place.fs);
 	if (r < 0 && !ds->move.is_cancelled) {
-		s->retry_ms = disks_now_ms() + RETRY_MS;
+		s->retry_ms = monotonic_ms() + RETRY_MS;
 		s->move_error = r == -ENOSPC ? 0 : r;
 		s->needed_bytes = MAX(ds->move.total, space_there);
 	}
@@ -233,7 +234,7 @@ static uint32_t choose_target(struct disks *ds, const struct disk_space space[DI
 	uint64_t bytes;
 	uint32_t to;
 
-	if (disks_now_ms() >= s->retry_ms) {
+	if (monotonic_ms() >= s->retry_ms) {
 		s->move_error = 0;
 		s->needed_bytes = 0;
 	}

@@ -7,6 +7,7 @@
 #include "cfsd/disks/disks_internal.h"
 #include "cluster/lease/placement.h"
 #include "common/cleanup.h"
+#include "common/clock.h"
 #include "common/disk/filling.h"
 #include "common/log.h"
 
@@ -49,17 +50,32 @@ struct listing {
 	uint32_t self;
 };
 
+static json_t *last_replica_obstacle(const struct config *c, const struct config_fs *fs,
+				     bool is_given_up)
+{
+	const char *remedy = is_given_up ? "start a node that has a stale replica" :
+					   "lose the latest changes with cfs disk remove --give-up";
+
+	for (size_t i = 0; is_given_up && i < fs->nr_members; i++)
+		if (fs->members[i] != fs->server &&
+		    config_node_by_id(c, fs->members[i])->state == NODE_UP)
+			return NULL;
+	return json_sprintf("it has the last in-sync replica of %s: bring the disk back, or %s",
+			    fs->name, fs->nr_members > 1 ? remedy : "see FAILURES in cfs-disk(1)");
+}
+
 /* Why the replica cannot leave its disk without the administrator, or NULL. */
 static json_t *obstacle(const struct listing *l, const struct replica_place *p,
 			const struct config_fs *fs)
 {
 	const struct replica_state *s = disks_state(l->ds, p->fs);
+	const struct disk_health *h = &l->ds->health[p->disk];
 
-	if (l->ds->health[p->disk].error && fs->nr_in_sync == 1 && fs->server == l->self)
-		return json_sprintf(
-			"it has the last in-sync replica of %s: bring the disk back, or "
-			"see FAILURES in cfs-disk(1)",
-			fs->name);
+	if (h->error && fs->nr_in_sync == 1 && fs->server == l->self)
+		return last_replica_obstacle(l->config, fs, h->is_given_up);
+	if (h->error == -ETIMEDOUT && !config_fs_in_sync(fs, l->self) && s->cut_off_ms)
+		return json_sprintf("it hangs, so %s cannot be closed: detach the disk, or reboot",
+				    fs->name);
 	if (!config_fs_is_member(fs, l->self) || config_fs_is_leaving(l->config, fs, l->self))
 		return NULL;
 	if (s->move_error == -EEXIST)
@@ -181,7 +197,7 @@ bool disk_report_event(struct disks *ds, struct disks_told *told, const char *no
 		const char *dir = ds->table.disks[i].dir;
 		enum event_kind kind;
 
-		if (h->probe_ms && disks_now_ms() > h->probe_ms + HANG_MS)
+		if (h->probe_ms && monotonic_ms() > h->probe_ms + HANG_MS)
 			disks_set_error(ds, i, -ETIMEDOUT);
 		kind = next_change(h, i, told);
 		if (kind == EVENT_KINDS || !*dir)

@@ -6,6 +6,7 @@
 #include "cfsd/disk/disk_probe.h"
 #include "cfsd/disks/disks_internal.h"
 #include "common/cleanup.h"
+#include "common/clock.h"
 
 enum { LOOK_MS = 1000, LOOKS_PER_WRITE = 5 };
 
@@ -39,7 +40,7 @@ static bool look(const struct watcher *w, bool writes)
 	if (h->watcher != w->number)
 		return false;
 	writes |= h->error != 0;
-	h->probe_ms = disks_now_ms();
+	h->probe_ms = monotonic_ms();
 	pthread_mutex_unlock(&w->ds->lock);
 	r = probe(&w->entry, writes, &space);
 	/* One failed access is not a failed disk. */

@@ -4,20 +4,17 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/param.h>
-#include <uv.h>
+#include <unistd.h>
 
 #include "cfsd/disks/disks_internal.h"
 #include "cluster/config/config.h"
+#include "cluster/config/times.h"
 #include "common/by_id.h"
 #include "common/cleanup.h"
+#include "common/clock.h"
 #include "common/log.h"
 
-enum { LATE_MOUNT_MS = 10000, BEHIND_MS = 10000, SIZE_STEP = 1 << 20 };
-
-uint64_t disks_now_ms(void)
-{
-	return uv_hrtime() / 1000000;
-}
+enum { LATE_MOUNT_MS = 10000, BEHIND_MS = 10000, SLOW_MS = 5000, SIZE_STEP = 1 << 20 };
 
 int disks_start_thread(void *(*run)(void *arg), void *arg)
 {
@@ -46,7 +43,7 @@ int disks_load(const char *state_dir, struct disks **ret_disks)
 	}
 	pthread_mutex_init(&ds->lock, NULL);
 	ds->changes = DATA_CHANGES_INIT;
-	ds->started_ms = disks_now_ms();
+	ds->started_ms = monotonic_ms();
 	ds->is_managed = r;
 	*ret_disks = ds;
 	return 0;
@@ -133,10 +130,11 @@ void disks_set_error(struct disks *ds, uint32_t disk, int error)
 	struct disk_health *h = &ds->health[disk];
 
 	if (error && !h->error)
-		h->failed_ms = disks_now_ms();
+		h->failed_ms = monotonic_ms();
 	if (!error != !h->error)
 		disks_forget_failed_moves(ds);
 	h->error = error;
+	h->is_given_up &= error != 0;
 	if (error && (ds->move.from == disk || ds->move.to == disk))
 		ds->move.is_cancelled = true;
 }
@@ -214,6 +212,17 @@ static struct replica_place place_or_none(struct disks *ds, uint32_t fs)
 	return p ? *p : (struct replica_place){ fs, DISK_NONE };
 }
 
+/* These may hang, and do not count as failed yet. */
+static uint64_t slow_disks(const struct disks *ds)
+{
+	uint64_t slow = 0;
+
+	for (uint32_t i = DISK_OF_STATE + 1; i < DISKS_MAX; i++)
+		if (ds->health[i].probe_ms && monotonic_ms() > ds->health[i].probe_ms + SLOW_MS)
+			slow |= DISK_BIT(i);
+	return slow;
+}
+
 /* A table from a backup may not know where the replica is now, or take it for an unfinished copy.
  */
 static uint32_t search(struct disks *ds, uint32_t fs)
@@ -222,7 +231,8 @@ static uint32_t search(struct disks *ds, uint32_t fs)
 	const bool is_new = place.disk == DISK_NONE || disks_state(ds, fs)->is_rebuilding;
 
 	for (uint32_t i = 0; i < DISKS_MAX; i++)
-		if (!(is_new && place.old_disks & DISK_BIT(i)) && look_for(ds, i, fs) > 0)
+		if (!(is_new && (place.old_disks | slow_disks(ds)) & DISK_BIT(i)) &&
+		    look_for(ds, i, fs) > 0)
 			return i;
 	return DISK_NONE;
 }
@@ -254,7 +264,8 @@ static int find_or_choose(struct disks *ds, uint32_t fs)
 	place = place_or_none(ds, fs);
 	if (found == DISK_NONE && place.disk != DISK_NONE)
 		return 0;
-	place.disk = found != DISK_NONE ? found : choose_for_new(ds, fs, place.old_disks);
+	place.disk = found != DISK_NONE ? found :
+					  choose_for_new(ds, fs, place.old_disks | slow_disks(ds));
 	if (place.disk == DISK_NONE)
 		return -ENODEV;
 	place.old_disks &= ~DISK_BIT(place.disk);
@@ -277,6 +288,14 @@ int disks_open_replica(struct disks *ds, uint32_t fs, char ret_dir[PATH_MAX])
 		return r;
 	disk_replica_dir(&ds->table.disks[disk_table_disk_of(&ds->table, fs)], fs, ret_dir);
 	return disks_state(ds, fs)->was_reported_lost;
+}
+
+int disks_assign_replica(struct disks *ds, uint32_t fs)
+{
+	LOCK_SCOPE(&ds->lock);
+	const int r = place_or_none(ds, fs).disk == DISK_NONE ? find_or_choose(ds, fs) : 0;
+
+	return r < 0 ? r : (int)disk_table_disk_of(&ds->table, fs);
 }
 
 uint32_t disks_find_replica(struct disks *ds, uint32_t fs, char ret_dir[PATH_MAX])
@@ -322,7 +341,7 @@ static void take_news(struct disks *ds, struct replica_place *p, const struct re
 	s->is_ready = news->data;
 	s->has_no_damage = news->has_no_damage;
 	s->rate = news->rate;
-	s->behind_ms = news->is_replaceable ? s->behind_ms ?: disks_now_ms() : 0;
+	s->behind_ms = news->is_replaceable ? s->behind_ms ?: monotonic_ms() : 0;
 	s->is_abandoned &= news->is_replaceable;
 	if (!s->is_ready)
 		return;
@@ -354,7 +373,7 @@ static enum replica_order poll_failed(struct disks *ds, const struct replica_pla
 				      const struct replica_news *news)
 {
 	const bool is_retired = ds->table.disks[p->disk].is_retired;
-	const uint64_t now = disks_now_ms();
+	const uint64_t now = monotonic_ms();
 
 	if (news->is_closed && !is_retired && now < ds->started_ms + LATE_MOUNT_MS)
 		return REPLICA_AWAITED;
@@ -407,13 +426,16 @@ enum replica_order disks_poll_replica(struct disks *ds, uint32_t fs,
 
 	if (!p || p->disk == DISK_NONE)
 		return REPLICA_USE;
+	if (disks_state(ds, fs)->cut_off_ms && !news->is_closed)
+		return REPLICA_CUT_OFF;
+	disks_state(ds, fs)->cut_off_ms = 0;
 	take_news(ds, p, news);
 	if (news->data)
 		news->data->changes = is_moving ? &ds->changes : NULL;
 	if (ds->health[p->disk].error)
 		return poll_failed(ds, p, news);
 	if (ds->move.fs != fs && news->is_replaceable &&
-	    disks_now_ms() >= disks_state(ds, fs)->behind_ms + BEHIND_MS)
+	    monotonic_ms() >= disks_state(ds, fs)->behind_ms + BEHIND_MS)
 		return poll_behind(ds, p, news->is_closed);
 	return is_moving ? poll_moving(&ds->move, news) : REPLICA_USE;
 }
@@ -423,4 +445,36 @@ void disks_note_reported_lost(struct disks *ds, uint32_t fs)
 	LOCK_SCOPE(&ds->lock);
 
 	disks_state(ds, fs)->was_reported_lost = true;
+}
+
+/* ---- a disk that hangs, or is given up ---- */
+
+bool disks_is_given_up(struct disks *ds, uint32_t fs)
+{
+	LOCK_SCOPE(&ds->lock);
+
+	return ds->health[disk_table_disk_of(&ds->table, fs)].is_given_up;
+}
+
+bool disks_cut_off(struct disks *ds, uint32_t fs, bool is_last)
+{
+	LOCK_SCOPE(&ds->lock);
+	const struct disk_health *h = &ds->health[disk_table_disk_of(&ds->table, fs)];
+	struct replica_state *s = disks_state(ds, fs);
+
+	if (!s || (!h->is_given_up && (is_last || h->error != -ETIMEDOUT)))
+		return false;
+	ds->has_cut_off = s->was_reported_lost = true;
+	s->is_ready = false;
+	s->cut_off_ms = s->cut_off_ms ?: monotonic_ms();
+	return monotonic_ms() >= s->cut_off_ms + TIME_STALE_MS + TIME_LATE_MS;
+}
+
+bool disks_is_cut_off(struct disks *ds, uint32_t fs)
+{
+	if (!ds || !ds->has_cut_off)
+		return false;
+	LOCK_SCOPE(&ds->lock);
+
+	return disks_state(ds, fs) && disks_state(ds, fs)->cut_off_ms;
 }

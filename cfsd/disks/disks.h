@@ -23,6 +23,8 @@ bool disks_measure(void *disks, uint64_t *ret_used, uint64_t *ret_size, uint64_t
  * count as intact. -ENODEV: its disk has failed. -EBUSY: its move is being finished.
  */
 int disks_open_replica(struct disks *ds, uint32_t fs, char ret_dir[PATH_MAX]);
+/* The same choice, without a look at the disk of a known replica. Its number, or -errno. */
+int disks_assign_replica(struct disks *ds, uint32_t fs);
 /* Returns the number of its disk. */
 uint32_t disks_find_replica(struct disks *ds, uint32_t fs, char ret_dir[PATH_MAX]);
 /* The replica is closed and not needed. 1: it will be deleted. 0: the table does not have it. */
@@ -46,6 +48,7 @@ enum replica_order {
 	REPLICA_CLOSE, /* for the last step of a move */
 	REPLICA_ABANDON, /* it cannot catch up on its disk, and is closed for a rebuild */
 	REPLICA_FAILED, /* its disk has failed */
+	REPLICA_CUT_OFF, /* the same, and even the last replica must be closed */
 	REPLICA_AWAITED, /* its disk is missing, but may be mounted in a moment */
 };
 
@@ -53,5 +56,15 @@ enum replica_order {
 enum replica_order disks_poll_replica(struct disks *ds, uint32_t fs,
 				      const struct replica_news *news);
 void disks_note_reported_lost(struct disks *ds, uint32_t fs);
+bool disks_is_given_up(struct disks *ds, uint32_t fs);
+
+/*
+ * The thread of a replica cannot close it while its disk hangs. So another thread cuts the replica
+ * off: it has no lease and reports nothing until it is closed. The LAST in-sync one is cut off only
+ * if its disk is given up. True: no mount trusts it any more, so it is to be reported as lost.
+ */
+bool disks_cut_off(struct disks *ds, uint32_t fs, bool is_last);
+/* False for NULL. */
+bool disks_is_cut_off(struct disks *ds, uint32_t fs);
 
 #endif

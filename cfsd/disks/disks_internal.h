@@ -12,6 +12,7 @@
 struct disk_health {
 	struct statvfs space;
 	int error; /* not 0: the disk has failed */
+	bool is_given_up; /* by an administrator, until it works again */
 	uint64_t failed_ms;
 	uint64_t probe_ms; /* when the running probe began; 0: none runs */
 	uint64_t watcher; /* a thread with another number ends */
@@ -22,6 +23,7 @@ struct replica_state {
 	bool is_ready, has_no_damage; /* of struct replica_news */
 	uint64_t rate;
 	bool was_reported_lost;
+	uint64_t cut_off_ms; /* since when, until it is closed; 0: it is not */
 	uint64_t behind_ms; /* since when it is replaceable; 0: it is not */
 	bool is_abandoned; /* it is being closed, to be rebuilt on another disk */
 	bool is_rebuilding; /* its disk has yet to fill by its size */
@@ -50,6 +52,7 @@ struct disk_move {
 
 struct disks {
 	atomic_bool is_managed;
+	atomic_bool has_cut_off; /* a replica, ever */
 	struct data_changes changes; /* of the replica that moves */
 	uint64_t started_ms;
 
@@ -63,7 +66,6 @@ struct disks {
 	struct disk_move move;
 };
 
-uint64_t disks_now_ms(void);
 int disks_start_thread(void *(*run)(void *arg), void *arg);
 
 /* The rest needs the lock. Every place has a state. */

@@ -98,10 +98,16 @@ static struct replica_news news_of(struct file_service *svc, const struct config
 	return news;
 }
 
+struct lease_position disk_io_lost_position(struct disks *ds, const struct config_fs *fs)
+{
+	return (struct lease_position){ fs->id, .at = fs->epoch, .copy = LEASE_COPY_NONE,
+					.given_up = disks_is_given_up(ds, fs->id) };
+}
+
 /* Otherwise the leader would wait for this node, since it is alive. */
 static void report_lost(struct file_service *svc, const struct config_fs *fs)
 {
-	const struct lease_position none = { fs->id, .at = fs->epoch, .copy = LEASE_COPY_NONE };
+	const struct lease_position none = disk_io_lost_position(svc->conf.disks, fs);
 
 	if (config_fs_in_sync(fs, svc->conf.self))
 		disks_note_reported_lost(svc->conf.disks, fs->id);
@@ -116,10 +122,10 @@ enum disk_verdict disk_io_poll(struct file_service *svc, const struct config_fs 
 	const enum replica_order order = disks_poll_replica(svc->conf.disks, fs->id, &news);
 
 	/* The last replica serves what its failed disk can still read. */
-	if (v && (order == REPLICA_ABANDON ||
+	if (v && (order == REPLICA_ABANDON || order == REPLICA_CUT_OFF ||
 		  (order == REPLICA_CLOSE && (news.data || v->close_by_ms)) ||
 		  (order == REPLICA_FAILED && !is_last))) {
-		close_soon(v, order == REPLICA_FAILED);
+		close_soon(v, order == REPLICA_FAILED || order == REPLICA_CUT_OFF);
 		return DISK_IO_BUSY;
 	}
 	if (v) {
@@ -128,7 +134,7 @@ enum disk_verdict disk_io_poll(struct file_service *svc, const struct config_fs 
 	}
 	if (!news.is_closed || order == REPLICA_CLOSE)
 		return DISK_IO_BUSY;
-	if (order == REPLICA_FAILED && !is_last)
+	if (order == REPLICA_FAILED && (!is_last || disks_is_given_up(svc->conf.disks, fs->id)))
 		report_lost(svc, fs);
 	return order == REPLICA_USE ? DISK_IO_OPEN : DISK_IO_WAIT;
 }

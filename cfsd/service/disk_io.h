@@ -16,5 +16,7 @@ enum disk_verdict disk_io_poll(struct file_service *svc, const struct config_fs 
 /* Frees the closed volumes that no worker uses any more, or ALL. */
 void disk_io_finish(struct file_service *svc, bool all);
 bool disk_io_is_closing(const struct file_service *svc, uint32_t fs);
+/* What the leader is told of a replica on a failed disk. */
+struct lease_position disk_io_lost_position(struct disks *ds, const struct config_fs *fs);
 
 #endif

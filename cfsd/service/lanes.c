@@ -7,12 +7,19 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "cfsd/disks/disks.h"
+#include "cfsd/service/lane_table.h"
+#include "cfsd/service/readers.h"
 #include "cluster/client/doors.h"
 #include "common/bytes.h"
+#include "common/cleanup.h"
+#include "common/leveldb/ldb_env.h"
 #include "common/log.h"
 #include "common/mailbox.h"
 
 enum { LEAVE_LOOK_MS = 5 };
+/* Of each added disk. An rpc has at most 255 branches. */
+enum { DISK_LANES = 3, DISK_LANE_WORKERS = 4 };
 
 struct lane {
 	struct lanes *all;
@@ -26,6 +33,7 @@ struct lane {
 	struct rpc *rpc;
 	const struct config *config;
 	uv_sem_t stopped, may_end;
+	struct readers *workers; /* for an added disk, which must not hold up those of libuv */
 };
 
 struct lanes {
@@ -33,18 +41,30 @@ struct lanes {
 	struct file_service_host host;
 	struct mailbox *mailbox; /* of the caller's loop */
 	struct change *changes;	 /* the host was asked for these, and has not answered */
+	const struct config *config;
+	struct lane_table table;
 	bool stopped;
 	uv_timer_t leave_timer;
 	atomic_uint nr_leaving;
 	void (*left)(void *ctx);
 	void *left_ctx;
 	struct lane *end;
-	struct lane lanes[]; /* the first is the caller's loop */
+	struct lane lanes[]; /* the first is the caller's loop, and those of added disks come last */
 };
 
+static bool pass_on(struct lane *from, struct lane *to, uint32_t fs);
+
+static struct lane *lane_on_disk(struct lanes *all, uint32_t fs, uint32_t disk)
+{
+	if (disk != DISK_OF_STATE)
+		return &all->lanes[1 + all->conf.max_threads + (disk - 1) * DISK_LANES + fs % DISK_LANES];
+	return &all->lanes[fs == all->conf.direct_fs ? 0 : 1 + fs % all->conf.max_threads];
+}
+
+/* NULL: it is being passed on. */
 static struct lane *lane_of(struct lanes *all, uint32_t fs)
 {
-	return &all->lanes[fs == all->conf.direct_fs ? 0 : 1 + fs % all->conf.max_threads];
+	return lane_table_get(&all->table, fs, lane_on_disk(all, fs, DISK_OF_STATE));
 }
 
 /* Without a mailbox the receiver is on this thread. */
@@ -61,6 +81,50 @@ static void post(struct mailbox *mb, mailbox_fn fn, void *arg)
 static bool takes(void *ctx, uint32_t fs)
 {
 	return lane_of(((struct lane *)ctx)->all, fs) == ctx;
+}
+
+/* A replica changes its disk only while it is closed. */
+static bool keeps(void *ctx, uint32_t fs)
+{
+	struct lane *l = ctx;
+	struct disks *ds = l->all->conf.service.disks;
+	int disk = disks_are_managed(ds) ? disks_assign_replica(ds, fs) : -ENODEV;
+
+	return disk < 0 || !pass_on(l, lane_on_disk(l->all, fs, (uint32_t)disk), fs);
+}
+
+struct lane_work {
+	struct readers_job job;
+	uv_work_t *work;
+	uv_work_cb run;
+	uv_after_work_cb done;
+};
+
+static void work_run(void *ctx)
+{
+	struct lane_work *w = ctx;
+
+	w->run(w->work);
+}
+
+static void work_done(void *ctx)
+{
+	_cleanup_free_ struct lane_work *w = ctx;
+
+	w->done(w->work, 0);
+}
+
+static int queue_work(void *ctx, uv_work_t *work, uv_work_cb run, uv_after_work_cb done)
+{
+	struct lane *l = ctx;
+	struct lane_work *w = l->workers ? malloc(sizeof(*w)) : NULL;
+
+	if (w)
+		*w = (struct lane_work){ { work_run, work_done, w }, work, run, done };
+	if (w && readers_do(l->workers, &w->job) == 0)
+		return 0;
+	free(w);
+	return uv_queue_work(&l->loop, work, run, done);
 }
 
 static const struct file_service_host *host_of(void *lane)
@@ -97,7 +161,13 @@ static bool is_current(void *ctx, uint64_t version)
 
 static int discard_store(void *ctx, uint32_t fs)
 {
-	return host_of(ctx)->discard_store(host_of(ctx)->ctx, fs);
+	struct lane *l = ctx;
+	int r = host_of(l)->discard_store(host_of(l)->ctx, fs);
+
+	/* A later replica must not depend on this one's disk. */
+	if (!r)
+		pass_on(l, lane_on_disk(l->all, fs, DISK_OF_STATE), fs);
+	return r;
 }
 
 /* Only the first lane gets fs_order and fs_want. */
@@ -177,6 +247,8 @@ static int start_service(struct lane *l, uv_loop_t *loop, struct rpc *rpc)
 	conf.loop = loop;
 	conf.rpc = rpc;
 	conf.takes = takes;
+	conf.keeps = keeps;
+	conf.queue_work = l->workers ? queue_work : NULL;
 	return file_service_new(&conf, &host, &l->svc);
 }
 
@@ -184,6 +256,8 @@ static void lane_run(void *arg)
 {
 	struct lane *l = arg;
 
+	if (l->workers)
+		ldb_env_compact_apart();
 	uv_run(&l->loop, UV_RUN_DEFAULT);
 	uv_loop_close(&l->loop);
 	config_unref(l->config);
@@ -192,13 +266,16 @@ static void lane_run(void *arg)
 static void lane_close(struct lane *l)
 {
 	file_service_free(l->svc);
+	readers_free(TAKE_PTR(l->workers));
 	rpc_free(l->rpc);
 	mailbox_free(l->mailbox);
 }
 
 static struct rpc *route(void *ctx, uint16_t type, const uint8_t *body, size_t len)
 {
-	return len >= sizeof(uint32_t) && file_service_needs_copy(type) ? lane_of(ctx, get_le32(body))->rpc : NULL;
+	const struct lane *l = len >= sizeof(uint32_t) && file_service_needs_copy(type) ? lane_of(ctx, get_le32(body)) : NULL;
+
+	return l ? l->rpc : NULL;
 }
 
 static int start_thread(struct lanes *all, struct lane *l)
@@ -209,6 +286,8 @@ static int start_thread(struct lanes *all, struct lane *l)
 		return r;
 	l->all = all;
 	r = mailbox_new(&l->loop, &l->mailbox);
+	if (!r && l > all->lanes + all->conf.max_threads)
+		r = readers_new(&l->loop, DISK_LANE_WORKERS, &l->workers);
 	if (!r)
 		r = rpc_branch_new(all->conf.service.rpc, all->mailbox, &l->loop, l->mailbox, &l->rpc);
 	if (!r)
@@ -240,7 +319,7 @@ static void lane_stop(void *arg)
 struct news {
 	enum { NEWS_CONFIG, NEWS_LEASE, NEWS_LEAVE } type;
 	const struct config *config; /* a reference */
-	uint32_t fs, ms;
+	uint32_t fs, ms;	     /* With a configuration, FS is 0 or is passed to the lane. */
 	struct lane *lane;
 };
 
@@ -262,6 +341,8 @@ static void lane_hears(void *arg)
 			doors_guard(l->rpc, &l->config);
 			rpc_check_gate(l->rpc);
 		}
+		if (n->fs)
+			lane_table_set(&l->all->table, n->fs, l);
 		file_service_config(l->svc, n->config);
 		config_unref(n->config);
 		break;
@@ -286,40 +367,82 @@ static void tell(struct lane *l, struct news news)
 	post(l->mailbox, lane_hears, n);
 }
 
+static void start_if_needed(struct lanes *all, struct lane *l, const struct config_fs *fs)
+{
+	int r = l && !l->svc && fs && config_fs_is_member(fs, all->conf.service.self) ? start_thread(all, l) : 0;
+
+	if (r < 0)
+		log_error("fs", "%s: its thread cannot start: %s; raise the limits of cfsd and restart it", fs->name, strerror(-r));
+}
+
+struct passage {
+	struct lanes *all;
+	struct lane *to;
+	uint32_t fs;
+};
+
+/* The new lane takes the filesystem together with a configuration that is no older than that of the former lane. */
+static void passage_arrives(void *arg)
+{
+	_cleanup_free_ struct passage *p = arg;
+	struct lanes *all = p->all;
+
+	if (all->left || all->stopped)
+		return;
+	start_if_needed(all, p->to, config_fs_by_id(all->config, p->fs));
+	if (p->to->svc)
+		tell(p->to, (struct news){ .type = NEWS_CONFIG, .config = config_ref(all->config), .fs = p->fs });
+	else
+		lane_table_set(&all->table, p->fs, p->to);
+}
+
+/* On the thread of FROM, which has the filesystem and no open replica of it. False: it stays there. */
+static bool pass_on(struct lane *from, struct lane *to, uint32_t fs)
+{
+	struct passage *p = from == to ? NULL : malloc(sizeof(*p));
+
+	if (!p || lane_table_set(&from->all->table, fs, NULL) < 0) {
+		free(p);
+		return false;
+	}
+	*p = (struct passage){ from->all, to, fs };
+	post(from->all->mailbox, passage_arrives, p);
+	return true;
+}
+
 void lanes_config(struct lanes *all, const struct config *c)
 {
-	for (size_t i = 0; i < c->nr_fs && !all->left; i++) {
-		struct lane *l = lane_of(all, c->fs[i].id);
-		int r = !l->svc && config_fs_is_member(&c->fs[i], all->conf.service.self) ? start_thread(all, l) : 0;
-
-		if (r < 0)
-			log_error("fs", "%s: its thread cannot start: %s; raise the limits of cfsd and restart it", c->fs[i].name,
-				  strerror(-r));
-	}
+	config_set(&all->config, c);
+	for (size_t i = 0; i < c->nr_fs && !all->left; i++)
+		start_if_needed(all, lane_of(all, c->fs[i].id), &c->fs[i]);
 	/* The caller's own lane is last, for it may take its time. */
-	for (size_t i = all->conf.max_threads + 1; i-- > 0;)
+	for (size_t i = (size_t)(all->end - all->lanes); i-- > 0;)
 		if (all->lanes[i].svc)
 			tell(&all->lanes[i], (struct news){ .type = NEWS_CONFIG, .config = config_ref(c) });
 }
 
 void lanes_lease(struct lanes *all, uint32_t fs)
 {
-	if (lane_of(all, fs)->svc)
-		tell(lane_of(all, fs), (struct news){ .type = NEWS_LEASE, .fs = fs });
+	struct lane *l = lane_of(all, fs);
+
+	if (l && l->svc)
+		tell(l, (struct news){ .type = NEWS_LEASE, .fs = fs });
 }
 
 /* ---- beginning and end ---- */
 
 int lanes_new(const struct lanes_conf *conf, const struct file_service_host *host, struct lanes **ret_all)
 {
-	struct lanes *all = calloc(1, sizeof(*all) + (conf->max_threads + 1) * sizeof(struct lane));
+	const size_t nr = 1 + conf->max_threads + (conf->service.disks ? (DISKS_MAX - 1) * DISK_LANES : 0);
+	struct lanes *all = calloc(1, sizeof(*all) + nr * sizeof(struct lane));
 	int r;
 
 	if (!all)
 		return -ENOMEM;
 	all->conf = *conf;
 	all->host = *host;
-	all->end = all->lanes + conf->max_threads + 1;
+	all->end = all->lanes + nr;
+	all->table = LANE_TABLE_INIT;
 	all->lanes[0].all = all;
 	r = mailbox_new(conf->service.loop, &all->mailbox);
 	if (!r)
@@ -398,5 +521,7 @@ void lanes_free(struct lanes *all)
 	file_service_free(all->lanes[0].svc);
 	DL_FOREACH_SAFE(all->changes, c, next)
 		free(c);
+	lane_table_release(&all->table);
+	config_unref(all->config);
 	uv_close((uv_handle_t *)&all->leave_timer, timer_closed);
 }

@@ -16,7 +16,7 @@ struct lanes;
 
 struct lanes_conf {
 	struct file_service_conf service;
-	uint32_t direct_fs;   /* this filesystem is served on the caller's loop */
+	uint32_t direct_fs;   /* this filesystem is served on the caller's loop, unless it is on an added disk */
 	unsigned max_threads; /* 8, at least 1: the others are dealt out to so many by their numbers; each starts when it is needed */
 };
 

@@ -199,6 +199,10 @@ static bool is_to_be_opened(struct file_service *svc, const struct config_fs *fs
 		(void)BY_ID_ADD(svc->retries, svc->nr_retries, fs->id);
 		return false;
 	}
+	if (svc->conf.keeps && !svc->conf.keeps(svc->host.ctx, fs->id)) {
+		BY_ID_REMOVE(svc->retries, svc->nr_retries, fs->id);
+		return false;
+	}
 	return !t || t->epoch != fs->epoch || uv_now(svc->conf.loop) >= t->at_ms;
 }
 

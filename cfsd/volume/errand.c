@@ -86,7 +86,10 @@ int errand_work(struct volume *v, int (*fn)(struct store *s, void *ctx), void (*
 		return -ENOMEM;
 	*job = (struct job){ .v = v, .run = fn, .done = done, .ctx = ctx };
 	job->work.data = job;
-	r = uv_queue_work(v->svc->conf.loop, &job->work, job_run, job_ended);
+	if (v->svc->conf.queue_work)
+		r = v->svc->conf.queue_work(v->svc->host.ctx, &job->work, job_run, job_ended);
+	else
+		r = uv_queue_work(v->svc->conf.loop, &job->work, job_run, job_ended);
 	if (r < 0) {
 		free(job);
 		return r;

@@ -58,6 +58,10 @@ struct file_service_conf {
 	size_t cache_bytes; /* 16 MiB: of keys that were read lately */
 	bool (*takes)(void *host_ctx, uint32_t fs); /* false: another service of this node has that
 						       one; NULL: there is no other */
+	/* Before a replica is opened. False: it has been passed to the service of its disk. */
+	bool (*keeps)(void *host_ctx, uint32_t fs);
+	/* As uv_queue_work(), with workers of this service alone; NULL: it has none. */
+	int (*queue_work)(void *host_ctx, uv_work_t *work, uv_work_cb run, uv_after_work_cb done);
 	void (*post_event)(void *event_ctx, const struct event_draft *d); /* any thread; or NULL */
 	void *event_ctx;
 };

@@ -7,6 +7,7 @@
 
 #include "cli/fs/fs.h"
 #include "cli/lib/units.h"
+#include "cli/status/disks.h"
 #include "common/clock.h"
 
 enum { SHOW_MS = 1000 };
@@ -19,7 +20,9 @@ static void describe_copying(const struct cli_node *n, const struct usages *all,
 	const char *name = fs_node_name(n, node);
 	char a[UNITS_LEN], b[UNITS_LEN];
 
-	if (got && whole && got->bytes < whole->bytes)
+	if (fs->nr_in_sync == 1 && disks_ask_has_failed(n, fs->server, fs->name))
+		snprintf(text, FS_LINE_MAX, "waits for a failed disk of %s: see cfs disk list", fs_node_name(n, fs->server));
+	else if (got && whole && got->bytes < whole->bytes)
 		snprintf(text, FS_LINE_MAX, "copying to %s: %s of %s", name, units_size(got->bytes, a), units_size(whole->bytes, b));
 	else if (got)
 		snprintf(text, FS_LINE_MAX, "copying to %s: %s", name, units_size(got->bytes, a));

@@ -19,7 +19,7 @@ enum { ASK_MS = 5000, CHANGE_MS = 60000, OBSTACLE_LOOKS = 3000 / BAR_INTERVAL_MS
 
 struct disk_args {
 	const char *subcommand, *dir, *node;
-	bool json, no_wait;
+	bool json, no_wait, gives_up;
 };
 
 /* ---- list ---- */
@@ -184,7 +184,8 @@ static bool set_dir(struct target *t, const char *dir)
 static int change(struct target *t, const struct disk_args *a)
 {
 	const bool adds = !strcmp(a->subcommand, "add");
-	json_auto_t *disks = set_dir(t, a->dir) ? ask(t, adds ? DISK_ADD : DISK_REMOVE) : NULL;
+	const enum disk_action removal = a->gives_up ? DISK_GIVE_UP : DISK_REMOVE;
+	json_auto_t *disks = set_dir(t, a->dir) ? ask(t, adds ? DISK_ADD : removal) : NULL;
 
 	if (!disks)
 		return 1;
@@ -214,13 +215,16 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 
 int cmd_disk(int argc, char **argv)
 {
-	enum { OPT_NO_WAIT = 256 };
+	enum { OPT_NO_WAIT = 256, OPT_GIVE_UP };
 	struct disk_args a = { 0 };
 	const struct cli_option options[] = {
 		{ "node", 'n', "NODE", 0, "The disk's node [this one; list: all]",
 		  .text = &a.node },
 		{ "json", 'j', NULL, 0, "list: as JSON", .flag = &a.json },
 		{ "no-wait", OPT_NO_WAIT, NULL, 0, "remove: return at once", .flag = &a.no_wait },
+		{ "give-up", OPT_GIVE_UP, NULL, 0,
+		  "remove: let stale replicas replace those on a failed disk",
+		  .flag = &a.gives_up },
 		{ 0 },
 	};
 	_cleanup_node_ struct cli_node n = { 0 };

@@ -56,6 +56,7 @@ static struct sought_object *find_object(const struct loss_search *ls, const str
 {
 	const struct sought_id id = { o->writer, o->number };
 
+	/* NOLINTNEXTLINE(clang-analyzer-core.Undefined*): it cannot read a struct as bytes */
 	return HASH_LOOKUP(ls->objects, id, id);
 }
 
@@ -68,6 +69,7 @@ static int note_object(struct loss_search *ls, const struct view_scan *s)
 	if (catalog_decode(s->at.val, s->at.vlen, &e) || e.object.place & PLACE_TIER)
 		return 0;
 	id = (struct sought_id){ e.object.writer, e.object.number };
+	/* NOLINTNEXTLINE(clang-analyzer-core.Undefined*): it cannot read a struct as bytes */
 	sought = HASH_LOOKUP_OR_ADD(ls->objects, id, id);
 	if (!sought || !BY_ID_ADD(ls->volumes, ls->nr_volumes, e.object.place))
 		return -ENOMEM;

@@ -66,7 +66,7 @@ static int iter_next(struct meta_iter *it, const void **ret_key, size_t *ret_kle
 		     const void **ret_val, size_t *ret_vlen)
 {
 	struct remote_scan *s = (struct remote_scan *)it;
-	struct batch_item k;
+	struct batch_item k = { 0 };
 
 	do {
 		int r = !s->page || (s->at == s->page->items.len && !s->page->eof) ? next_page(s) :

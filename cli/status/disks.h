@@ -10,12 +10,16 @@
 json_t *disks_ask(const struct cli_node *n, const struct config *c, const int *node_errs);
 /* The disks in one node's reply. */
 json_t *disks_of_reply(const struct msg_disk_control_rep *rep, const char *node);
+/* Asks one node. False also if it does not answer. */
+bool disks_ask_has_failed(const struct cli_node *n, uint32_t node, const char *fs);
 
 /* disks_show.c */
 void disks_print_table(const json_t *disks);
 /* A paragraph for each disk that needs the administrator. */
 void disks_print_problems(const json_t *disks);
 bool disks_has_node_with_several(const json_t *disks);
+/* Is the replica of FS on a failed disk of NODE? */
+bool disks_has_failed(const json_t *disks, const char *node, const char *fs);
 bool disks_has_filling(const json_t *disks, const char *node);
 
 #endif

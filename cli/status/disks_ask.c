@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "cli/lib/ask.h"
 #include "cli/lib/reach.h"
 #include "cli/status/disks.h"
+#include "common/cleanup.h"
 #include "wire/disks.h"
 
 enum { ANSWER_MS = 2000 };
@@ -19,6 +21,20 @@ json_t *disks_of_reply(const struct msg_disk_control_rep *rep, const char *node)
 	json_array_foreach(disks, i, disk)
 		json_object_set_new(disk, "node", json_string(node));
 	return disks;
+}
+
+bool disks_ask_has_failed(const struct cli_node *n, uint32_t node, const char *fs)
+{
+	const struct config_node *target = config_node_by_id(n->config, node);
+	const struct msg_disk_control_req req = { DISK_LIST, "" };
+	_cleanup_free_ struct msg_disk_control_rep *rep = NULL;
+	json_auto_t *disks = NULL;
+
+	if (!target || cli_ask_node(n, target, PORT_FILES, MSG_disk_control, &req, ANSWER_MS,
+				    (void *)&rep) < 0)
+		return false;
+	disks = disks_of_reply(rep, target->name);
+	return disks_has_failed(disks, target->name, fs);
 }
 
 static uint32_t connect_ms(void *ctx, size_t node)

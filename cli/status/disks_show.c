@@ -83,3 +83,19 @@ bool disks_has_filling(const json_t *disks, const char *node)
 			return true;
 	return false;
 }
+
+bool disks_has_failed(const json_t *disks, const char *node, const char *fs)
+{
+	json_auto_t *name = json_string(fs);
+	const json_t *disk, *replica;
+	size_t i, k;
+
+	json_array_foreach(disks, i, disk) {
+		if (!field_is(disk, "node", node) || !*field_text(disk, "error"))
+			continue;
+		json_array_foreach(json_object_get(disk, "replicas"), k, replica)
+			if (json_equal(replica, name))
+				return true;
+	}
+	return false;
+}

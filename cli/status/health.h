@@ -44,6 +44,7 @@ enum health_remedy {
 	REMEDY_START, /* `other` is not up */
 	REMEDY_CONNECT, /* `other` cannot be reached */
 	REMEDY_SPACE, /* the disk of `other` is full */
+	REMEDY_DISK, /* the disk of its replica on `other` has failed */
 	REMEDY_COPIES, /* one copy was asked for */
 	REMEDY_WAIT, /* the cluster is at it */
 	/* `other` is not up, and a new node would not help: */

@@ -46,6 +46,9 @@ static const char *remedy_text(const struct config *c, const struct health_risk 
 	case REMEDY_SPACE:
 		snprintf(buf, REMEDY_LEN, "Free disk space on %s.", other);
 		return buf;
+	case REMEDY_DISK:
+		snprintf(buf, REMEDY_LEN, "Bring back or replace the failed disk of %s.", other);
+		return buf;
 	case REMEDY_COPIES:
 		if (config_fs_by_id(c, risk->fs)->is_data)
 			return "Set copies=2 or spread=off for each filesystem that spreads with "

@@ -6,6 +6,7 @@
 
 #include "cli/lib/ask.h"
 #include "cli/lib/drift.h"
+#include "cli/lib/lookup.h"
 #include "cli/lib/reach.h"
 #include "cli/status/disks.h"
 #include "cli/status/latencies.h"
@@ -52,6 +53,14 @@ static int ask_disks(const struct cli_node *n, struct status *s, int *node_errs)
 			node_errs[i] = -ENODATA;
 	}
 	s->disks = disks_ask(n, c, node_errs);
+	for (size_t i = 0; i < s->health.nr_risks; i++) {
+		struct health_risk *risk = &s->health.risks[i];
+
+		if (risk->fs && risk->remedy == REMEDY_WAIT &&
+		    disks_has_failed(s->disks, node_name_of(c, risk->other),
+				     config_fs_by_id(c, risk->fs)->name))
+			risk->remedy = REMEDY_DISK;
+	}
 	return s->disks ? 0 : -ENOMEM;
 }
 

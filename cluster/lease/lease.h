@@ -22,6 +22,7 @@
  * - When most in-sync members are back from a power loss, the others are waited for during TIME_POWER_LOSS_WAIT_MS only.
  * - A dead node that an administrator has given up is not waited for. When all in-sync members are such, the longest copy
  *   of a living member serves though it is stale, and treats what it lacks as lost (stale_epoch).
+ *   The same holds for a lost copy whose node reports that its disk is given up.
  * - A node cannot know by itself that it went back in time, so a copy is unconfirmed from the
  *   start of cfsd until it serves or follows. It serves only after another whole in-sync copy, or
  *   else every in-sync member, has reported, and no whole in-sync copy is longer.
@@ -81,6 +82,7 @@ struct lease_position {
 	bool was_in_sync;	      /* when `committed` was stored, so it has all synced data */
 	bool damaged;		      /* it lacks something that another copy may have */
 	bool checking;		      /* it is reading its metadata, and may turn out to be broken */
+	bool given_up;		      /* its disk has failed, and an administrator accepts the loss */
 };
 
 /* Every whole copy that is in sync at EPOCH has come at least to POS. */

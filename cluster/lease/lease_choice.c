@@ -400,7 +400,8 @@ static uint32_t pick_stale(const struct lease_view *v)
 		uint32_t id = v->fs->members[i];
 		const struct lease_position *pos = said(v, id);
 
-		if (config_fs_in_sync(v->fs, id) && !is_given_up(v, id))
+		if (config_fs_in_sync(v->fs, id) && !is_given_up(v, id) &&
+		    !(says(v, id) && is_lost(v, id) && pos->given_up))
 			return 0;
 		if (lease_over(v->l, id, v->now))
 			continue;
@@ -418,7 +419,7 @@ bool lease_may_serve(const struct lease_view *v)
 	uint32_t server = v->fs->server;
 	const struct lease_position *pos = said(v, server);
 
-	if (site_quorum_bars(v->c, server))
+	if (site_quorum_bars(v->c, server) || (pos && pos->given_up))
 		return false;
 	if (!pos)
 		return v->fs->epoch == 1 || !peer_find(v->l, server)->tells_history;

@@ -123,7 +123,7 @@ int lease_unpack_floors(const struct wire_blob *b, struct lease_floor **ret, siz
 }
 
 /* Wire format. Other bits are ignored, so that later versions can add some. */
-enum { HISTORY_UNCONFIRMED = 1, HISTORY_RESTORED = 2, HISTORY_WAS_IN_SYNC = 4, HISTORY_DAMAGED = 8, HISTORY_CHECKING = 16 };
+enum { HISTORY_UNCONFIRMED = 1, HISTORY_RESTORED = 2, HISTORY_WAS_IN_SYNC = 4, HISTORY_DAMAGED = 8, HISTORY_CHECKING = 16, HISTORY_GIVEN_UP = 32 };
 
 struct wire_blob lease_pack_histories(const struct lease_position *pos, size_t nr, uint8_t *buf)
 {
@@ -136,7 +136,8 @@ struct wire_blob lease_pack_histories(const struct lease_position *pos, size_t n
 				  (pos[i].restored ? HISTORY_RESTORED : 0) |
 				  (pos[i].was_in_sync ? HISTORY_WAS_IN_SYNC : 0) |
 				  (pos[i].damaged ? HISTORY_DAMAGED : 0) |
-				  (pos[i].checking ? HISTORY_CHECKING : 0));
+				  (pos[i].checking ? HISTORY_CHECKING : 0) |
+				  (pos[i].given_up ? HISTORY_GIVEN_UP : 0));
 	}
 	return (struct wire_blob){ buf, (uint32_t)(nr * LEASE_HISTORY_LEN) };
 }
@@ -154,6 +155,7 @@ int lease_unpack_histories(const struct wire_blob *b, struct lease_position *pos
 		pos[i].was_in_sync = p[16] & HISTORY_WAS_IN_SYNC;
 		pos[i].damaged = p[16] & HISTORY_DAMAGED;
 		pos[i].checking = p[16] & HISTORY_CHECKING;
+		pos[i].given_up = p[16] & HISTORY_GIVEN_UP;
 	}
 	return 0;
 }

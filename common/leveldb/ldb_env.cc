@@ -10,7 +10,11 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <memory>
+#include <mutex>
 #include <new>
+#include <system_error>
+#include <thread>
 
 extern "C" {
 #include "common/log.h"
@@ -85,9 +89,31 @@ struct TableFile : leveldb::RandomAccessFile {
 	}
 };
 
+thread_local std::shared_ptr<std::mutex> turns_of_thread;
+
 struct PreadEnv : leveldb::EnvWrapper {
+	const std::shared_ptr<std::mutex> turns = turns_of_thread;
+
 	explicit PreadEnv(leveldb::Env *base) : EnvWrapper(base)
 	{
+	}
+
+	/* A database has one job at a time, and may be closed as soon as that returns. */
+	void Schedule(void (*fn)(void *), void *arg) override
+	{
+		if (!turns) {
+			target()->Schedule(fn, arg);
+			return;
+		}
+		try {
+			std::thread([fn, arg, lock = turns] {
+				const std::lock_guard<std::mutex> held(*lock);
+
+				fn(arg);
+			}).detach();
+		} catch (const std::system_error &) {
+			target()->Schedule(fn, arg);
+		}
 	}
 
 	Status NewRandomAccessFile(const std::string &path,
@@ -142,6 +168,11 @@ int ldb_env_new(leveldb_env_t **ret_env)
 	*env = { ours, false };
 	*ret_env = env;
 	return 0;
+}
+
+void ldb_env_compact_apart(void)
+{
+	turns_of_thread = std::make_shared<std::mutex>();
 }
 
 void ldb_env_free(leveldb_env_t *env)

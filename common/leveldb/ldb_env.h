@@ -26,6 +26,11 @@ extern "C" {
 /* 0, -ENOMEM, or -ENOTSUP with a line in the log. Free it after the database is closed. */
 int ldb_env_new(leveldb_env_t **ret_env);
 void ldb_env_free(leveldb_env_t *env);
+/*
+ * LevelDB has one thread for the compactions of all databases, which a hung disk would stop. Those
+ * that the calling thread opens from now on take turns only with each other.
+ */
+void ldb_env_compact_apart(void);
 
 #ifdef __cplusplus
 }

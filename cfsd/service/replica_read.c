@@ -26,6 +26,13 @@ struct replica_read {
 	uint8_t bytes[];
 };
 
+/* A last replica serves on after a failed sync, and its objects were synced before that. */
+static bool has_objects(struct volume *v)
+{
+	return (source_is_trusted(v) || (v->serves && !v->store_broken)) &&
+	       repl_config(v->repl)->is_data;
+}
+
 /* Returns the number of bytes, or -errno. -EAGAIN: they are not in memory, and it MAY_NOT_WAIT. */
 static ssize_t read_file(struct replica_read *rd, bool may_not_wait)
 {
@@ -37,7 +44,7 @@ static ssize_t read_file(struct replica_read *rd, bool may_not_wait)
 	int r;
 
 	/* A replica that the server has not accepted may have changes that were never committed. */
-	if (!source_is_trusted(v) ||
+	if (!(rd->is_object ? has_objects(v) : source_is_trusted(v)) ||
 	    (!rd->is_object && (v->serves || !source_conn(v, v->following.node))) ||
 	    volume_catch_up(v) < 0)
 		return -EREMCHG;
@@ -126,9 +133,7 @@ void replica_read_object(struct volume *v, struct rpc_conn *conn, struct rpc_req
 {
 	const struct msg_object_get_req *m = msg;
 	struct dentry de = { 0 };
-	int r = source_is_trusted(v) && repl_config(v->repl)->is_data ?
-			dentry_check_name(m->entry) :
-			-EREMCHG;
+	int r = has_objects(v) ? dentry_check_name(m->entry) : -EREMCHG;
 
 	(void)conn;
 	if (!r)

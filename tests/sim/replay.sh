@@ -5,9 +5,10 @@
 set -eu -o pipefail
 sim=$CFS_BUILDDIR/tests/sim/cfs-sim
 last=
-for seed in 1 2 3 4 5 6 7; do
-	a=$(timeout 1200 "$sim" --seed $seed --trace | grep '^\[' | sha256sum)
-	b=$(timeout 1200 "$sim" --seed $seed --trace | grep '^\[' | sha256sum)
+for seed in 1 2 3 4 5 6 "7 --scenario=object-ambush"; do
+	read -ra words <<<"$seed"
+	a=$(timeout 1200 "$sim" --seed "${words[@]}" --trace | grep '^\[' | sha256sum)
+	b=$(timeout 1200 "$sim" --seed "${words[@]}" --trace | grep '^\[' | sha256sum)
 	[ "$a" = "$b" ] || { echo "seed $seed ran differently the second time"; exit 1; }
 	[ "$a" != "$last" ] || { echo "seed $seed is the same as the one before"; exit 1; }
 	last=$a

@@ -102,6 +102,17 @@ static void check_writable(struct stage *s)
 		sim_fail(&s->run->sim, "a new file cannot be synced: %s", strerror(-r));
 }
 
+/* The same holds for a data volume, which the probe need not reach. Its objects were read first. */
+static void restart_sole_volumes(struct stage *s)
+{
+	for (uint32_t id = 1; id <= SIM_NODES; id++) {
+		if (stage_node(s, id)->disk->nr_errors == stage_node(s, id)->nr_errors)
+			continue;
+		stage_stop_node(s, id, AGAIN_MS);
+		settle(s);
+	}
+}
+
 static bool is_read(const struct stage *s)
 {
 	(void)s;
@@ -241,6 +252,8 @@ void verdict_reach(struct stage *s)
 	read_back(s);
 	check_status(s);
 	snapshot_check(s, may_report_loss(s));
+	if (s->run->scenario.objects && s->plan->replicas == 1 && plan_has(s->plan, FAILED_FLUSH))
+		restart_sole_volumes(s);
 	scrub(s, &st);
 	check_status(s);
 	if (!has_failed(s) && st.is_scrub_complete && !st.scrub_damage && s->struck &&

@@ -161,7 +161,8 @@ void __wrap__exit(int status)
 	if (!os_self)
 		__real__exit(status);
 	give_up((struct node *)os_self, "exit");
-	task_wait();
+	for (;;)
+		task_wait();
 }
 
 static enum site_quorum ask_corosync(void *arg)

@@ -410,7 +410,8 @@ static void play(void *arg)
 
 		ms = fn ? fn(r) : go_on(r);
 		waited_ms = ms == NOT_YET ? waited_ms + LOOK_MS : 0;
-		if (waited_ms > PATIENCE_MS)
+		/* An idle data volume's standby notices a torn connection only when its kernel asks. */
+		if (waited_ms > PATIENCE_MS * (r->scenario.objects ? 2U : 1U))
 			sim_fail(&r->sim, "the cluster does not get to where step %u of the plot waits for it", step);
 		if (ms == NOT_YET)
 			break;

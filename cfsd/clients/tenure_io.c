@@ -393,6 +393,8 @@ static int ship(struct request *rq, struct tenure *t)
 	struct volume *v = rq->v;
 	int r;
 
+	if (t && (m->parts.len || m->flags & SHIP_COMING))
+		((struct msg_ship_rep *)rq->rep)->nr_uploaders = tenure_note_upload(&v->serving->tenures, t);
 	if (m->flags & SHIP_COMING) {
 		if (t && t->id == m->tenure)
 			tenure_note(&v->serving->tenures, t->session, TENURE_HERE);

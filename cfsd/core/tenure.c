@@ -117,6 +117,21 @@ void tenure_note(struct tenures *ts, uint64_t session, enum tenure_mount mount)
 	t->since_ms = ts->clock_ms;
 }
 
+uint32_t tenure_note_upload(struct tenures *ts, struct tenure *t)
+{
+	enum { PERIOD_MS = 5000 };
+	const uint64_t period = 1 + ts->clock_ms / PERIOD_MS;
+
+	if (period != ts->upload_period) {
+		ts->nr_uploaders_before = period == ts->upload_period + 1 ? ts->nr_uploaders : 0;
+		ts->nr_uploaders = 0;
+		ts->upload_period = period;
+	}
+	ts->nr_uploaders += t->upload_period != period;
+	t->upload_period = period;
+	return ts->nr_uploaders > ts->nr_uploaders_before ? ts->nr_uploaders : ts->nr_uploaders_before;
+}
+
 void tenures_tick(struct tenures *ts, uint64_t ms)
 {
 	ts->clock_ms += ms;

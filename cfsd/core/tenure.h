@@ -33,6 +33,7 @@ struct tenure {
 	} mount;
 	uint64_t since_ms; /* it was recalled, was heard of after that, or went away */
 	uint64_t waiting_ms; /* since when its next ship has been refused because of damage; 0: it has not */
+	uint64_t upload_period; /* in which it has last shipped parts of objects */
 	unsigned nr_renewals; /* So often that time has begun anew since the recall. */
 	UT_hash_handle by_session, by_id;
 	struct tenure *prev, *next; /* in `ending` */
@@ -43,6 +44,8 @@ struct tenures {
 	struct tenure *all, *alive;
 	struct tenure *ending; /* those alive that are recalled or outlived: only they need tenure_judge() */
 	uint64_t clock_ms;
+	uint64_t upload_period;
+	uint32_t nr_uploaders, nr_uploaders_before; /* in that period, and in the one before */
 };
 
 enum tenure_verdict { TENURE_WAIT, TENURE_FENCE, TENURE_VOID };
@@ -66,6 +69,8 @@ void tenure_forget(struct tenures *ts, uint64_t session);
 bool tenure_recall(struct tenures *ts, struct tenure *t);
 /* The mount of SESSION has come or sent a ship, has gone, or was fenced. */
 void tenure_note(struct tenures *ts, uint64_t session, enum tenure_mount mount);
+/* T has shipped parts of objects. Returns how many have done so in the last seconds. */
+uint32_t tenure_note_upload(struct tenures *ts, struct tenure *t);
 /* MS have passed in which mounts were served. */
 void tenures_tick(struct tenures *ts, uint64_t ms);
 enum tenure_verdict tenure_judge(const struct tenures *ts, const struct tenure *t, bool node_is_up);

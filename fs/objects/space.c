@@ -164,7 +164,8 @@ static double cost_of(const struct volume_space *s, const struct config *c,
 		     d->free < wish->size + ROOM_LOW))
 			return 0;
 		any_fits |= usable >= wish->size;
-		cost += (8 + weight * load_of(s, node)) / (double)MAX(usable, wish->size);
+		cost += (volume->server == wish->primary ? 5 : 8 + weight * load_of(s, node)) /
+			(double)MAX(usable, wish->size);
 	}
 	return any_fits ? cost : 0;
 }
@@ -177,10 +178,13 @@ uint32_t space_choose_volume(struct volume_space *s, const struct config *c,
 	double best_cost = 0;
 	uint32_t best = 0;
 
-	for (size_t i = 0, nr = 0; i < c->nr_fs && nr < CANDIDATES_MAX; i++) {
+	for (size_t i = 0, nr = 0; i < c->nr_fs; i++) {
 		const struct config_fs *volume = &c->fs[(first + i) % c->nr_fs];
 		const size_t copies = MIN(volume->nr_in_sync, volume->copies);
-		const double cost = cost_of(s, c, volume, wish, now_ms) * (4 + next_random(s));
+		const bool is_candidate = nr < CANDIDATES_MAX || volume->server == wish->primary;
+		const double cost = is_candidate ? cost_of(s, c, volume, wish, now_ms) *
+							   (4 + next_random(s)) :
+						   0;
 
 		if (cost <= 0)
 			continue;

@@ -40,6 +40,7 @@ struct space_wish {
 	const struct config_fs *fs;
 	uint32_t size;
 	bool frees_own; /* The filesystem's own replicas get as much smaller. */
+	uint32_t primary; /* Its volumes come first, unless their disks are much fuller; 0: none. */
 };
 
 /* Objects leave so much of a disk to the filesystems' own replicas. */

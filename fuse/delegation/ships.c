@@ -122,12 +122,18 @@ static void ship_free(struct ships *s, struct ship *sh)
 	free(sh);
 }
 
+static void note_uploaders(struct fstree *t, const struct msg_ship_rep *rep)
+{
+	if (rep && rep->nr_uploaders)
+		t->nr_uploaders = rep->nr_uploaders;
+}
+
 static void on_arrival(struct client_op *op, int status, const void *rep)
 {
 	struct ship *sh = (struct ship *)op;
 	struct fstree *t = sh->t;
 
-	(void)rep;
+	note_uploaders(t, rep);
 	if (status < 0 && !op->refusal && !client_is_gone(t->client))
 		lose(sh, strerror(-status));
 	if (sh->cargo)
@@ -149,7 +155,8 @@ static void on_uploaded(void *ctx)
 
 static void on_noticed(struct client_op *op, int status, const void *rep)
 {
-	(void)status, (void)rep;
+	(void)status;
+	note_uploaders(((struct ships *)((char *)op - offsetof(struct ships, notice)))->t, rep);
 	op->req = NULL;
 }
 

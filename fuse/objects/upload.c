@@ -48,9 +48,22 @@ uint64_t upload_bytes(const struct fstree *t, const struct op_needs *needs)
 
 static void put_done(void *ctx, int status, struct wire_blob result);
 
+/*
+ * A volume that this node serves saves the object one transfer, but its copies all leave by this
+ * node's link. That pays only if most other links are busy too. Returns this node then, or 0.
+ */
+static uint32_t preferred_primary(const struct fstree *t)
+{
+	return 3 * (size_t)t->nr_uploaders > 2 * config_nr_stores(confwatch_config(t->m->watch)) ?
+		       t->m->conf.self->node_id :
+		       0;
+}
+
 static bool begin_put(struct upload *u)
 {
-	const struct space_wish wish = { .fs = settings_of(u->tree), .size = u->object.size };
+	const struct space_wish wish = { .fs = settings_of(u->tree),
+					 .size = u->object.size,
+					 .primary = preferred_primary(u->tree) };
 	struct object_request rq = { .verb = OBJECT_PUT, .data = wire_blob_of(&u->bytes) };
 	struct object_client *client = u->tree->m->objects;
 

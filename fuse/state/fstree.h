@@ -52,6 +52,7 @@ struct fstree {
 
 	struct tenure *tenure; /* what it owns (tenure.h), */
 	struct ships *ships;   /* and has changed of that (ships.h) */
+	uint32_t nr_uploaders; /* mounts that write objects, as the server said last */
 	struct cache *cache;
 	struct acl_cache acls;
 	struct lender *lender; /* what the kernel caches of that (lend.h) */

@@ -110,3 +110,12 @@ Test(space, a_reader_tries_its_own_node_first_and_a_dead_one_last)
 	cr_assert_eq(space_choose_replica(&space, c, &c->fs[0], 3, 6, NOW_MS), 0);
 	cr_assert_eq(space_choose_replica(&space, c, &c->fs[0], 3, 7, NOW_MS), -1);
 }
+
+Test(space, a_preferred_primary_gives_way_when_its_disks_fill)
+{
+	const struct space_wish wish = { .fs = &user, .size = MIB, .primary = 5 };
+
+	cr_assert_eq(space_choose_volume(&space, c, &wish, NOW_MS), 5);
+	set_free(5, 200);
+	cr_assert_neq(space_choose_volume(&space, c, &wish, NOW_MS), 5);
+}

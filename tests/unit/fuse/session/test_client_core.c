@@ -878,3 +878,20 @@ Test(client_core, contents_beyond_the_window_wait_and_hold_up_nothing_else)
 	core_step(&core, &(struct core_event){ .kind = CORE_EV_REPLY, .op = &ops[0] }, 1, &update);
 	cr_assert_eq(core_take(&core, 1), &ops[1]);
 }
+
+Test(client_core, only_marked_operations_pass_one_that_is_held)
+{
+	struct core_op held = { .is_held = true }, behind = { 0 }, renewal = { .overtakes = true };
+	struct fixture f;
+
+	init(&f, 0);
+	ready(&f, 1, 1, 4);
+	submit(&f, &held);
+	submit(&f, &behind);
+	submit(&f, &renewal);
+	cr_assert_eq(TAKE(&f), &renewal);
+	cr_assert_null(TAKE(&f));
+	held.is_held = false;
+	cr_assert_eq(TAKE(&f), &held);
+	cr_assert_eq(TAKE(&f), &behind);
+}

@@ -2,7 +2,9 @@
 #include "cfsd/objects/spreading.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <limits.h>
+#include <stdio.h>
 #include <sys/random.h>
 
 #include "cfsd/objects/fetch.h"
@@ -12,8 +14,11 @@
 #include "cfsd/objects/relocation.h"
 #include "cfsd/objects/sweep.h"
 #include "cfsd/objects/write_back.h"
+#include "cfsd/volume/commit.h"
+#include "cfsd/volume/data_loss.h"
 #include "cfsd/volume/reply.h"
 #include "cfsd/volume/room_io.h"
+#include "common/log.h"
 #include "fs/objects/catalog.h"
 #include "fs/objects/client.h"
 
@@ -50,6 +55,24 @@ void spreading_forget(struct volume *v)
 	sweep_release(s);
 }
 
+/* A key keeps the next primary from reporting an acknowledged loss again. */
+static void report_destroyed_volume(struct volume *v, const struct wire_place_usage *u)
+{
+	char name[32];
+	VIEW_VALUE(val);
+
+	snprintf(name, sizeof(name), "lost_volume_%" PRIu32, u->place);
+	if (view_get(store_view(v->store), KEY_SYSTEM(name), &val) != -ENOENT)
+		return;
+	log_error("fs",
+		  "%s: %" PRIu64 " bytes of its files were on a data volume that is destroyed",
+		  v->name, u->bytes);
+	data_loss_note(v, LOSS_BLOCKS);
+	data_loss_tick(v);
+	if (!v->data_loss.unsaved)
+		commit_txn(v, batch_put_key(&v->txn.meta, KEY_SYSTEM(name), "", 0));
+}
+
 /* Also lists the places in TO, unless that is NULL. */
 static int read_usage(struct volume *v, struct wire_writer *to)
 {
@@ -66,6 +89,9 @@ static int read_usage(struct volume *v, struct wire_writer *to)
 	while (view_next(&scan)) {
 		if (catalog_usage_decode(&scan, &u) < 0)
 			continue;
+		if (u.bytes && !(u.place & PLACE_TIER) &&
+		    config_fs_was_destroyed(v->svc->config, u.place))
+			report_destroyed_volume(v, &u);
 		s->usage.has_objects |= u.bytes > 0;
 		s->usage.has_misplaced |= u.bytes && relocation_is_misplaced(v, u.place);
 		s->usage.has_garbage[!!(u.place & PLACE_TIER)] |= u.garbage > 0;

@@ -89,6 +89,9 @@ on node1 rm /cluster/one/file
 eventually 60 "the damage has gone with the file" cfs scrub .data
 
 step "a node with the only replicas is given up"
+on node4 touch /tmp/before
+on node1 sh -c 'seq 8000000 >/cluster/one/file; sync /cluster/one/file'
+eventually 60 "node4 has a part of it" on node4 sh -c 'find /var/lib/cfs/fs/1?????????/data -newer /tmp/before -size +200k -size -5M | grep -q .'
 lab kill node4
 eventually 15 "node4 is down" is_state node4 DOWN
 must_say "DOWN: .*data volume" cfs status --check
@@ -98,4 +101,6 @@ for name in $(says node1 '*[v["name"] for v in s["data_volumes"] if v["members"]
 done
 cfs fs give-up --yes node4
 cfs fs acknowledge-loss .data
+eventually 60 "the loss is reported without a read" on node1 sh -c 'cfs status | grep -q "DATA LOSS.*one"'
+cfs fs acknowledge-loss one
 eventually 60 "the cluster is healthy" cfs status --check

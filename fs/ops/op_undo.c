@@ -6,7 +6,7 @@
 
 #include "fs/ops/op_impl.h"
 #include "fs/ops/path.h"
-#include "fs/ops/undo_store.h"
+#include "fs/undo/undo_store.h"
 
 /* One request drops at most so much, because the server's loop waits for it. */
 enum { DROP_RECORDS = 128, DROP_BYTES = 2 << 20 };

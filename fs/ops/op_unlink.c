@@ -2,7 +2,7 @@
 /* unlink, rmdir, and the end of orphans. */
 #include "fs/inode/caller.h"
 #include "fs/ops/op_impl.h"
-#include "fs/ops/undo_store.h"
+#include "fs/undo/undo_store.h"
 
 int op_take_name(struct op_env *env, struct inode *dir, const char *name, struct inode *in, struct txn *txn)
 {

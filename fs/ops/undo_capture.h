@@ -4,7 +4,7 @@
 #define CFS_FS_UNDO_CAPTURE_H
 
 #include "fs/ops/op.h"
-#include "fs/ops/undo_store.h"
+#include "fs/undo/undo_store.h"
 
 /* The size of one log in one filesystem. Much more would stall LevelDB for all users. */
 #define UNDO_BYTES_MAX ((uint64_t)256 << 20)

@@ -9,7 +9,7 @@
 #include "fs/ops/content.h"
 #include "fs/ops/op_impl.h"
 #include "fs/ops/tree.h"
-#include "fs/ops/undo_store.h"
+#include "fs/undo/undo_store.h"
 
 /* A result: another program has changed the inode `conflict`. */
 enum { CONFLICT = 1 };

@@ -88,7 +88,7 @@ shm: cluster wire common
 fs: cluster wire common
 	fs/stream
 	fs/ops
-	fs/snapshot
+	fs/snapshot fs/undo
 	fs/objects
 	fs/inode
 	fs/quota

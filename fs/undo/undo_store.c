@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "fs/ops/undo_store.h"
+#include "fs/undo/undo_store.h"
 
 #include "fs/inode/dentry.h"
 

@@ -328,7 +328,9 @@ static int cut_piece(struct op_env *env, struct copying *c)
 		return r == -ENXIO ? 0 : r;
 	r = map_stretch(env->view, c->from.ino, c->from_off, c->from_off + MIN(c->len, SHARE_MAX), &end);
 	c->is_shared = r > 0;
-	c->len = MIN(end - c->from_off, c->is_shared && !env->undo ? SHARE_MAX : COPY_MAX);
+	/* A mount can report only whole pages of the target as copied. */
+	c->len = MIN(c->len, blocks_of(c->off + end - c->from_off) * BLOCK_SIZE - c->off);
+	c->len = MIN(c->len, c->is_shared && !env->undo ? SHARE_MAX : COPY_MAX);
 	return MIN(r, 0);
 }
 

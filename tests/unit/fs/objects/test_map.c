@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "fs/inode/inode.h"
 #include "fs/objects/catalog.h"
 #include "fs/objects/map_edit.h"
 #include "fs/objects/packing.h"
@@ -274,4 +275,23 @@ Test(map, only_exact_names_are_those_of_objects)
 	name.text[0] = '+';
 	cr_assert_not(object_name_parse(name.text, &fs, &parsed));
 	cr_assert_not(object_name_parse("lost+found", &fs, &parsed));
+}
+
+Test(map, a_copy_that_stops_at_an_object_ends_with_a_block_of_the_target)
+{
+	struct msg_create_rep from, to;
+	struct msg_copy_range_rep copy;
+	struct msg_write_rep written;
+
+	cr_assert_eq(FS_RUN(&f, create, &from, .parent = INODE_ROOT, .entry = "from"), 0);
+	cr_assert_eq(FS_RUN(&f, create, &to, .parent = INODE_ROOT, .entry = "to"), 0);
+	cr_assert_eq(FS_RUN(&f, write, &written, .ino = from.attr.ino, .data = { noise, MIB }), 0);
+	txn_clear(&f.txn);
+	wire_put_object_part(&f.txn.parts, &(struct wire_object_part){ from.attr.ino, 10000, KIB, 0,
+								       store_object(noise, KIB) });
+	commit();
+	cr_assert_eq(FS_RUN(&f, copy_range, &copy, .from = from.attr.ino, .from_off = 7,
+			    .ino = to.attr.ino, .len = MIB),
+		     0);
+	cr_assert_eq(copy.copied, 12288);
 }

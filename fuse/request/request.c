@@ -4,12 +4,14 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <inttypes.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 #include <utlist.h>
 
+#include "common/log.h"
 #include "fuse/kernel/caller.h"
 #include "fuse/kernel/channel.h"
 #include "fuse/coherence/lend.h"
@@ -177,10 +179,25 @@ static void proof_made(struct request *rq, int status)
 		request_call(rq, rq->op.type, rq->done);
 }
 
-/* The kernel never interrupts those, and allows only so many at a time. */
-static bool is_abandoned_readahead(const struct request *rq)
+/* The kernel never interrupts readahead and direct reads, and allows only so many at a time. */
+static bool is_abandoned(const struct request *rq)
 {
-	return rq->fills && rq->size > (uint64_t)getpagesize() && request_thread(rq) && kill((pid_t)request_thread(rq), 0) < 0 && errno == ESRCH;
+	const uint32_t thread = request_thread(rq);
+
+	if (!thread || rq->op.core.change)
+		return false;
+	return caller_is_killed(thread) || (rq->fills && rq->size > (uint64_t)getpagesize() && kill((pid_t)thread, 0) < 0 && errno == ESRCH);
+}
+
+static void warn_of_wait(struct request *rq, uint64_t now)
+{
+	enum { PATIENCE_MS = 5000, WARN_MS = 60000 };
+	struct fstree *t = rq->t;
+
+	if (now < rq->remote_ms + PATIENCE_MS || now < t->warn_of_object_at_ms)
+		return;
+	t->warn_of_object_at_ms = now + WARN_MS;
+	log_warn("mount", "inode %" PRIu64 " of filesystem %u waits for a data volume or a tier; see 'cfs status'", rq->ino, t->fs);
 }
 
 /* The server answers -EREMOTE when it has waited a while for an object. 0: it is to be asked again. */
@@ -190,7 +207,8 @@ static int give_up_on_object(struct request *rq)
 
 	if (!rq->remote_ms)
 		rq->remote_ms = now;
-	if (rq->op.core.given_up || is_abandoned_readahead(rq))
+	warn_of_wait(rq, now);
+	if (rq->op.core.given_up || is_abandoned(rq))
 		return -EINTR;
 	return !rq->freq || (soft_ms && now >= rq->remote_ms + soft_ms) ? -EIO : 0;
 }

@@ -72,6 +72,7 @@ struct fstree {
 	uint64_t warn_at_ms;	     /* the log does not hear of lost stores again before that */
 	uint64_t warn_of_haste_at_ms; /* nor of a revoke that was answered too early */
 	uint64_t warn_of_stale_at_ms; /* nor of a kernel that may show an old state */
+	uint64_t warn_of_object_at_ms; /* nor of a long wait for an object */
 
 	/* op_open.c: inodes that the server holds though nobody has them open, the oldest first. */
 	struct vnode *idle;

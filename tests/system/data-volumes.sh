@@ -95,6 +95,9 @@ eventually 60 "node4 has a part of it" on node4 sh -c 'find /var/lib/cfs/fs/1???
 lab kill node4
 eventually 15 "node4 is down" is_state node4 DOWN
 must_say "DOWN: .*data volume" cfs status --check
+for flag in direct fullblock; do
+	must_say "^137$" on node2 sh -c "timeout --foreground -s KILL 4 dd if=/cluster/one/file of=/dev/null bs=4M iflag=$flag; echo \$?"
+done
 must_fail "cfs fs destroy --force .data-" cfs fs give-up --yes node4
 for name in $(says node1 '*[v["name"] for v in s["data_volumes"] if v["members"] == ["node4"]]'); do
 	cfs fs destroy --force "$name"

@@ -32,6 +32,7 @@
 #include "cfsd/clients/token_io.h"
 #include "cfsd/snapshot/full_disk.h"
 #include "cfsd/snapshot/saving.h"
+#include "cluster/config/config_spread.h"
 #include "cluster/config/times.h"
 
 enum {
@@ -76,8 +77,9 @@ static bool is_between_servers(const struct request *r)
 /* A command may read, and the one that restores a snapshot may change files. Neither holds anything. */
 static bool admit_without_session(struct request *r, const struct rpc_conn *conn)
 {
+	/* The leader removes the empty volumes to which no filesystem spreads. */
 	if (r->needs.of_data_volume)
-		return true;
+		return !r->needs.room || config_pool_is_used(r->v->svc->config, repl_config(r->v->repl)->copies) || refused(r, -EROFS);
 	if (r->kind->needs != NEEDS_ROW || r->needs.restated || r->needs.by == OP_BY_LOCKS)
 		return refused(r, -EREMCHG);
 	return !op_is_change(r->kind->type) || conn == r->v->serving->snapshots.restorer || refused(r, -EREMCHG);

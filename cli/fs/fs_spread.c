@@ -91,7 +91,7 @@ static void print_progress(const struct config_fs *fs, const struct progress *p)
 	else if (p->leaving)
 		printf(", returning");
 	if (p->waiting && fs->spread == SPREAD_ON)
-		printf("; about %s to go", units_size(p->waiting, size));
+		printf("; at most %s to go", units_size(p->waiting, size));
 	if (p->lost)
 		printf("; %s LOST with destroyed data volumes", units_size(p->lost, size));
 	if (p->error)
@@ -112,7 +112,9 @@ static void print_state(const struct cli_node *n, const struct config_fs *fs)
 		printf(": off, because %s",
 		       fs->chosen ? "its nodes were chosen" : "it has one replica");
 	if (fs->spread == SPREAD_ON && !config_nr_volumes(n->config, fs->copies))
-		printf("; waits for enough nodes that are up and have space");
+		printf("; waits for %u nodes that are up and have space: free 100 MiB or add a "
+		       "disk on a full one",
+		       fs->copies);
 	if (ask_progress(n, fs, &p))
 		print_progress(fs, &p);
 	putchar('\n');

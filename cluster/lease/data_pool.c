@@ -139,7 +139,8 @@ static void count_partners(struct data_pool *p, uint32_t node)
 }
 
 /* Known partners weigh less than one replica, so they decide only between equals. */
-static struct pool_node *pick_member(const struct data_pool *p, const struct config_fs *volume)
+static struct pool_node *pick_member(const struct data_pool *p, const struct config_fs *volume,
+				     bool needs_room)
 {
 	struct pool_node *best = NULL;
 	unsigned fewest_mates = 0;
@@ -149,7 +150,8 @@ static struct pool_node *pick_member(const struct data_pool *p, const struct con
 		const double fill = fill_with(p, h, p->share * (1 - 1.0 / (h->nr_shared + 2)));
 		unsigned mates;
 
-		if (!h->nr_disks || !usages_has_room(p->all, h->n, 0) ||
+		if (!h->nr_disks || h->n->disk_full ||
+		    (needs_room && !usages_has_room(p->all, h->n, 0)) ||
 		    config_fs_is_member(volume, h->n->id))
 			continue;
 		mates = config_rack_mates(p->c, volume, h->n->id, 0);
@@ -170,8 +172,11 @@ bool data_pool_plan_volume(struct data_pool *p, struct wire_u32s *ret_members)
 	if (p->nr_volumes >= p->nr_wanted)
 		return false;
 	while (volume.nr_members < p->nr_members) {
-		const struct pool_node *h = pick_member(p, &volume);
+		const struct pool_node *h = pick_member(p, &volume, true);
 
+		/* A filesystem that crowds its nodes frees as much there as its objects take. */
+		if (!h && volume.nr_members)
+			h = pick_member(p, &volume, false);
 		if (!h)
 			return false;
 		volume.members[volume.nr_members++] = h->n->id;

@@ -197,6 +197,17 @@ bool spreader_is_needed(const struct config *c)
 	return false;
 }
 
+static void note_departures(struct spreader *s, const struct config *c, uint64_t now_ms)
+{
+	size_t nr = 0;
+
+	for (size_t i = 0; i < c->nr_fs; i++)
+		nr += c->fs[i].nr_leaving;
+	if (nr < s->nr_leaving)
+		s->left_ms = now_ms;
+	s->nr_leaving = nr;
+}
+
 bool spreader_step(struct spreader *s, const struct config *c, const struct usages *all,
 		   uint64_t now_ms, struct spreader_order *ret_order)
 {
@@ -210,7 +221,8 @@ bool spreader_step(struct spreader *s, const struct config *c, const struct usag
 		if (c->fs[i].spread == SPREAD_ON)
 			s->used_ms[c->fs[i].copies] = now_ms;
 	r.may_hand_over = now_ms >= s->served_evenly_ms + SPREADER_HANDOVER_MS;
-	if (now_ms >= s->even_ms + SPREADER_STEADY_MS)
+	note_departures(s, c, now_ms);
+	if (now_ms >= s->even_ms + SPREADER_STEADY_MS && now_ms >= s->left_ms + SPREADER_FREED_MS)
 		r.max_bytes = UINT64_MAX;
 	if (now_ms >= s->since_ms + SPREADER_WARM_MS && all->nr &&
 	    placement_init(&placement, c, NULL, NULL, NULL) == 0 &&

@@ -14,10 +14,12 @@ enum {
 	/* A replica larger than this moves only when moves have been due for so long. */
 	SPREADER_CHEAP_BYTES = 1 << 20,
 	SPREADER_STEADY_MS = 30000,
+	/* After a move, the old node reports its free space only so much later. */
+	SPREADER_FREED_MS = 5000,
 	/* A node that hands its volumes over in order to stop must not get them back. */
 	SPREADER_HANDOVER_MS = 3000,
-	SPREADER_RETIRE_MS =
-		600000, /* A pool that is unused for so long loses its empty volumes. */
+	/* A pool that is unused for so long loses its empty volumes. They refuse puts meanwhile. */
+	SPREADER_RETIRE_MS = 30000,
 };
 
 /* All zero at first. */
@@ -25,6 +27,8 @@ struct spreader {
 	uint64_t since_ms, last_ms; /* it has been asked without a break */
 	uint64_t even_ms; /* when no move was due or under way */
 	uint64_t served_evenly_ms;
+	size_t nr_leaving; /* replicas, at the last step */
+	uint64_t left_ms; /* when they were last fewer than before */
 	uint64_t used_ms[CONFIG_MEMBERS_MAX + 1]; /* of each pool */
 };
 

@@ -57,3 +57,17 @@ on node6 fallocate -l ${size}M /cluster/file
 large node6 write /cluster/file $size
 large node5 read /cluster/file $size
 eventually 120 "the cluster is healthy" is_healthy
+
+step "a filesystem that its users have filled spreads to two new nodes"
+lab down
+lab up 5 --disk ${disk}m --no-start
+for node in node1 node2 node3; do lab start $node; done
+eventually 60 "three replicas are in sync" copies_in_sync node1 3
+on node1 install -o 1234 /dev/null /cluster/rest
+large node1 write /cluster/file 300
+must_fail "No space left" on node1 setpriv --reuid 1234 --clear-groups dd if=/dev/zero of=/cluster/rest bs=1M
+for node in node4 node5; do lab start $node; done
+on node1 cfs fs set root spread=on
+eventually 120 "there is space again" holds free_mib -ge 100
+large node4 write /cluster/more 80
+large node5 read /cluster/file 300

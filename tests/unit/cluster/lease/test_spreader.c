@@ -369,3 +369,18 @@ Test(spreader, the_settings_are_encoded_and_need_the_level)
 	cr_assert_eq(APPLY(volume_make, 3, 1, { 1, { 1 } }), -EOPNOTSUPP);
 	cr_assert_eq(APPLY(node_set_rack, 1, "a"), -EOPNOTSUPP);
 }
+
+Test(spreader, the_next_move_waits_for_the_space_that_the_last_has_freed)
+{
+	APPLY(fs_set_spread, 1, SPREAD_ON);
+	settle();
+	fill(70);
+	add_nodes(1, 600);
+	nr_moves = 0;
+	for (unsigned s = 0; s < 100 && !nr_moves; s++)
+		pass(1);
+	pass(SPREADER_FREED_MS / 1000);
+	cr_assert_eq(nr_moves, 1);
+	settle();
+	cr_assert_gt(nr_moves, 1);
+}

@@ -13,6 +13,7 @@
 #include "cluster/lease/spreader.h"
 #include "cluster/member/cluster.h"
 #include "cluster/member/keys.h"
+#include "cluster/member/usage.h"
 #include "cluster/raft/raft_core.h"
 #include "cluster/raft/raft_store.h"
 #include "cluster/identity/state_dir.h"
@@ -359,11 +360,6 @@ void heartbeat_hurry(struct cluster *cl, uint32_t ms);
 /* Sends one now; LEAVING says goodbye. */
 void heartbeat_send(struct cluster *cl);
 void heartbeat_serve(struct cluster *cl);
-
-/* ---- usage.c ---- */
-void usage_tick(struct cluster *cl, uint64_t now);
-void usage_note_report(struct cluster *cl, const struct wire_node_report *report);
-void usage_serve(struct cluster *cl);
 
 /* ---- loads.c ---- */
 /* This node's load, for the caller to release; empty if there is no new one. */

@@ -78,8 +78,8 @@ static void firewall(uint32_t at, unsigned port)
 /* "NODE/FS:REMEDY OTHER" for each risk, without the blank. */
 static const char *risks(void)
 {
-	static const char *const remedies[] = { "join", "start", "connect", "space", "copies",
-						"wait", "only",	 "replace", "drain" };
+	static const char *const remedies[] = { "join",	  "start", "connect", "space",	 "disk",
+						"copies", "wait",  "only",    "replace", "drain" };
 	static char text[512];
 	struct health_risk *r;
 	size_t nr, len = 0;

@@ -370,17 +370,30 @@ Test(spreader, the_settings_are_encoded_and_need_the_level)
 	cr_assert_eq(APPLY(node_set_rack, 1, "a"), -EOPNOTSUPP);
 }
 
+static uint64_t bytes_of_first(uint32_t nr_nodes)
+{
+	uint64_t bytes = 0;
+
+	for (uint32_t id = 1; id <= nr_nodes; id++)
+		bytes += tally(id).bytes;
+	return bytes;
+}
+
 Test(spreader, the_next_move_waits_for_the_space_that_the_last_has_freed)
 {
-	APPLY(fs_set_spread, 1, SPREAD_ON);
+	uint64_t before, first;
+
+	add_nodes(3, 600);
 	settle();
-	fill(70);
+	fill(80);
 	add_nodes(1, 600);
-	nr_moves = 0;
-	for (unsigned s = 0; s < 100 && !nr_moves; s++)
+	before = bytes_of_first(6);
+	for (unsigned s = 0; s < 100 && bytes_of_first(6) == before; s++)
 		pass(1);
+	first = tally(7).bytes;
+	cr_assert_gt(first, 0);
 	pass(SPREADER_FREED_MS / 1000);
-	cr_assert_eq(nr_moves, 1);
+	cr_assert_eq(tally(7).bytes, first);
 	settle();
-	cr_assert_gt(nr_moves, 1);
+	cr_assert_gt(tally(7).bytes, first);
 }

@@ -464,7 +464,7 @@ static void take_ship(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, cons
 	(void)conn;
 	cr_assert(req->extents.len == req->number && !memcmp(req->extents.p, ctx, req->number));
 	cr_assert(req->handovers.len == 4 && !memcmp(req->handovers.p, "tail", 4));
-	rpc_reply(rq, 0, NULL);
+	rpc_reply(rq, 0, &(struct msg_ship_rep){ 0 });
 }
 
 static void count_done(void *ctx, int status, const void *rep)

@@ -8,6 +8,7 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/clock.h"
 #include "common/worker.h"
 
 enum {
@@ -31,11 +32,6 @@ struct s3_thread {
 	bool stops;
 };
 
-static uint64_t now_ms(void)
-{
-	return uv_hrtime() / 1000000;
-}
-
 /* NOLINTNEXTLINE(readability-non-const-parameter): libcurl's prototype */
 static size_t receive(char *bytes, size_t size, size_t len, void *ctx)
 {
@@ -56,7 +52,7 @@ static bool add_header(struct s3_transfer *x, const char *line)
 /* libcurl by default follows no redirection, reads no .netrc, and verifies certificates. */
 static bool set_options(struct s3_transfer *x, const struct s3_request *rq, const char *url)
 {
-	const long left_ms = CALL_MS - (long)(now_ms() - x->began_ms);
+	const long left_ms = CALL_MS - (long)(monotonic_ms() - x->began_ms);
 	const struct {
 		CURLoption option;
 		long value;
@@ -148,14 +144,14 @@ static uint32_t pause_ms(unsigned nr_failures)
 
 static void request_ended(struct s3_thread *th, struct s3_transfer *x, CURLcode code)
 {
-	const uint64_t age_ms = now_ms() - x->began_ms;
+	const uint64_t age_ms = monotonic_ms() - x->began_ms;
 	enum s3_next next = judge(x, code);
 
 	if (next == S3_CONTINUE && age_ms >= CALL_MS)
 		next = judge(x, CURLE_OPERATION_TIMEDOUT);
 	end_request(th, x);
 	if (next == S3_RETRY && ++x->nr_failures < TRIES && age_ms < RETRY_WITHIN_MS)
-		x->due_ms = now_ms() + pause_ms(x->nr_failures);
+		x->due_ms = monotonic_ms() + pause_ms(x->nr_failures);
 	else if (next != S3_CONTINUE)
 		hand_back(th, x);
 }
@@ -177,7 +173,7 @@ static void advance_requests(struct s3_thread *th)
 /* Returns the time until the next one is due. */
 static int start_due_requests(struct s3_thread *th)
 {
-	const uint64_t now = now_ms();
+	const uint64_t now = monotonic_ms();
 	uint64_t wait_ms = IDLE_MS;
 	struct s3_transfer *x, *next;
 
@@ -261,7 +257,7 @@ void s3_thread_add(struct s3_thread *th, struct s3_transfer *x)
 {
 	LOCK_SCOPE(&th->lock);
 
-	x->began_ms = now_ms();
+	x->began_ms = monotonic_ms();
 	DL_APPEND(th->added, x);
 	curl_multi_wakeup(th->multi);
 }

@@ -13,6 +13,7 @@
 #include "cli/lib/units.h"
 #include "cli/status/tiers.h"
 #include "cli/tier/tier.h"
+#include "common/clock.h"
 #include "common/escape.h"
 
 enum { LOOK_MS = 500, LINE_MS = 10000, STALL_MS = 30000 };
@@ -22,11 +23,6 @@ struct progress {
 	uint64_t changed_ms, printed_ms;
 };
 
-static uint64_t now_ms(void)
-{
-	return uv_hrtime() / 1000000;
-}
-
 static void show_progress(struct progress *p, const struct tier_usage *u)
 {
 	const char *what = u->bytes ? "bringing objects back" : "deleting objects";
@@ -34,16 +30,16 @@ static void show_progress(struct progress *p, const struct tier_usage *u)
 	char size[UNITS_LEN];
 
 	if (u->bytes != p->bytes || u->garbage != p->garbage)
-		p->changed_ms = now_ms();
+		p->changed_ms = monotonic_ms();
 	p->bytes = u->bytes;
 	p->garbage = u->garbage;
 	p->most = MAX(p->most, left);
 	if (!left)
 		return;
 	bar_show(what, p->most - left, left, "");
-	if (!bar_is_wanted() && now_ms() >= p->printed_ms + LINE_MS) {
+	if (!bar_is_wanted() && monotonic_ms() >= p->printed_ms + LINE_MS) {
 		fprintf(stderr, "%s: %s left\n", what, units_size(left, size));
-		p->printed_ms = now_ms();
+		p->printed_ms = monotonic_ms();
 	}
 }
 
@@ -76,13 +72,13 @@ static bool explain_stall(const struct cli_node *n, const char *name, const stru
 /* Keeps T up to date. 0: it is empty; 1: the reason was given; -EAGAIN: it is in use; -errno. */
 static int wait_until_empty(struct cli_node *n, struct config_tier *t)
 {
-	struct progress p = { .changed_ms = now_ms() };
+	struct progress p = { .changed_ms = monotonic_ms() };
 	struct tier_usage usages[CONFIG_TIERS_MAX];
 
 	for (;; uv_sleep(LOOK_MS)) {
 		const int r = cli_refresh(n, TIER_ASK_MS);
 		const struct config_tier *current = config_tier_by_id(n->config, t->id);
-		const bool is_stalled = now_ms() >= p.changed_ms + STALL_MS;
+		const bool is_stalled = monotonic_ms() >= p.changed_ms + STALL_MS;
 		const struct tier_usage *u;
 
 		if (!r && !current)

@@ -10,6 +10,7 @@
 #include "cfsd/objects/job.h"
 #include "cfsd/volume/data_loss.h"
 #include "cluster/config/config_spread.h"
+#include "cluster/config/config_tier.h"
 #include "cluster/config/junction.h"
 #include "fs/objects/catalog.h"
 
@@ -18,15 +19,15 @@ enum { FIRST_MS = 3600000, RETRY_MS = 600000, DAY_MS = 86400000 };
 /* The data volumes in order, and then the tiers. 0 at the end. */
 static uint32_t next_place(const struct volume *v, uint32_t after)
 {
-	const struct tier_ops *tiers = v->svc->conf.tiers;
 	const struct config *c = v->svc->config;
-	uint32_t tier;
 
 	for (size_t i = 0; i < c->nr_fs; i++)
 		if (c->fs[i].is_data && c->fs[i].id > after)
 			return c->fs[i].id;
-	tier = tiers ? tiers->next(c, after & PLACE_TIER ? after & ~PLACE_TIER : 0) : 0;
-	return tier ? tier | PLACE_TIER : 0;
+	for (size_t i = 0; v->svc->conf.tiers && i < c->nr_tiers; i++)
+		if ((c->tiers[i].id | PLACE_TIER) > after)
+			return c->tiers[i].id | PLACE_TIER;
+	return 0;
 }
 
 /* The next name is the first of filesystem FS, or of a later one. */

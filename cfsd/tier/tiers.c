@@ -65,15 +65,7 @@ static int call(void *tiers, const struct config *c, const struct object_request
 	return r == -EROFS && t->removal ? -ENXIO : r;
 }
 
-static uint32_t next(const struct config *c, uint32_t after)
-{
-	for (size_t i = 0; i < c->nr_tiers; i++)
-		if (c->tiers[i].id > after)
-			return c->tiers[i].id;
-	return 0;
-}
-
 void tiers_init(struct tiers *tiers, tier_failed failed, void *ctx)
 {
-	*tiers = (struct tiers){ { open_tiers, call, close_tiers, next }, failed, ctx };
+	*tiers = (struct tiers){ { open_tiers, call, close_tiers }, failed, ctx };
 }

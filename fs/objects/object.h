@@ -80,8 +80,6 @@ struct tier_ops {
 		    object_done done, void *ctx);
 	/* Ends all calls with -ECANCELED before it returns. */
 	void (*close)(void *tiers);
-	/* The id of the tier that follows AFTER, which is 0 at first. 0 at the end. */
-	uint32_t (*next)(const struct config *c, uint32_t after);
 };
 
 #endif

@@ -117,11 +117,6 @@ static void close_tiers(void *tiers)
 	free(client);
 }
 
-static uint32_t next_tier(const struct config *c, uint32_t after)
-{
-	return c->nr_tiers && !after ? SIM_TIER : 0;
-}
-
-const struct tier_ops tier_in_memory = {
-	.open = open_tiers, .call = call_tier, .close = close_tiers, .next = next_tier
-};
+const struct tier_ops tier_in_memory = { .open = open_tiers,
+					 .call = call_tier,
+					 .close = close_tiers };

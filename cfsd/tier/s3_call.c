@@ -5,14 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-static bool is_object(const char *name)
-{
-	struct wire_object o;
-	uint32_t fs;
-
-	return object_name_parse(name, &fs, &o);
-}
-
 static int put_text(struct wire_writer *w, const char *text)
 {
 	return wire_put_bytes(w, text, strlen(text));
@@ -20,7 +12,7 @@ static int put_text(struct wire_writer *w, const char *text)
 
 static int init_put(struct s3_call *c, struct wire_blob data)
 {
-	if (!is_object(c->name.text) || data.len > OBJECT_SIZE_MAX)
+	if (!object_name_is_valid(c->name.text) || data.len > OBJECT_SIZE_MAX)
 		return -EINVAL;
 	if (wire_reserve(&c->body, data.len + SEAL_OVERHEAD) && data.len)
 		memcpy(c->body.buf + SEAL_HEAD, data.p, data.len);
@@ -36,7 +28,7 @@ static int init_delete(struct s3_call *c, struct wire_blob names)
 	while (names.len) {
 		const char *name = object_names_next(&names);
 
-		if (!name || !is_object(name))
+		if (!name || !object_name_is_valid(name))
 			return -EINVAL;
 		put_text(&c->body, "<Object><Key>");
 		put_text(&c->body, c->folder);
@@ -53,7 +45,7 @@ int s3_call_init(struct s3_call *c, const struct config_tier *t, const struct ob
 	if (rq->verb == OBJECT_LIST)
 		return 0;
 	if (rq->verb == OBJECT_GET)
-		return is_object(c->name.text) ? 0 : -EINVAL;
+		return object_name_is_valid(c->name.text) ? 0 : -EINVAL;
 	if (t->is_read_only)
 		return -EROFS;
 	return rq->verb == OBJECT_PUT ? init_put(c, rq->data) : init_delete(c, rq->data);
@@ -146,7 +138,8 @@ static void take_key(void *ctx, const char *key)
 	const size_t skip = strlen(c->folder), size = sizeof(c->name);
 	const char *last = c->names.len ? (char *)c->names.buf + c->names.len - size : c->name.text;
 
-	if (c->verb != OBJECT_LIST || strncmp(key, c->folder, skip) != 0 || !is_object(key + skip))
+	if (c->verb != OBJECT_LIST || strncmp(key, c->folder, skip) != 0 ||
+	    !object_name_is_valid(key + skip))
 		return;
 	if (strcmp(key + skip, last) <= 0)
 		c->is_unsorted = true;

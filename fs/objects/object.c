@@ -57,6 +57,14 @@ bool object_name_parse(const char *name, uint32_t *ret_fs, struct wire_object *r
 	return true;
 }
 
+bool object_name_is_valid(const char *name)
+{
+	struct wire_object object;
+	uint32_t fs;
+
+	return object_name_parse(name, &fs, &object);
+}
+
 const char *object_names_next(struct wire_blob *names)
 {
 	const char *name = names->p, *end = names->len ? memchr(name, 0, names->len) : NULL;

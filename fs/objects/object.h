@@ -44,6 +44,7 @@ struct object_name {
 struct object_name object_name(uint32_t fs, const struct wire_object *o);
 /* False: NAME is not that of an object. Place, size and hash are 0. */
 bool object_name_parse(const char *name, uint32_t *ret_fs, struct wire_object *ret_object);
+bool object_name_is_valid(const char *name);
 /* Takes the first name off a list in which each ends with a NUL. NULL at the end. */
 const char *object_names_next(struct wire_blob *names);
 /* The same for encoded parts. 1; 0 at the end; -EBADMSG. */

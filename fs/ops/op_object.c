@@ -8,14 +8,6 @@
 #include "fs/ops/content.h"
 #include "fs/ops/op_impl.h"
 
-static bool is_object_name(const char *name)
-{
-	struct wire_object object;
-	uint32_t fs;
-
-	return object_name_parse(name, &fs, &object);
-}
-
 /* A second put of a name is refused, because a power loss may have taken the bytes of the first. */
 int op_object_put(struct op_env *env, const struct msg_object_put_req *req,
 		  struct msg_object_put_rep *rep, struct txn *txn)
@@ -24,7 +16,7 @@ int op_object_put(struct op_env *env, const struct msg_object_put_req *req,
 	struct inode dir, in;
 	int r;
 
-	if (!is_object_name(req->entry) || !req->data.len || req->data.len > OBJECT_SIZE_MAX)
+	if (!object_name_is_valid(req->entry) || !req->data.len || req->data.len > OBJECT_SIZE_MAX)
 		return -EINVAL;
 	r = op_load_free_name(env, &root, INODE_ROOT, req->entry, &dir);
 	if (!r)
@@ -50,7 +42,7 @@ int op_object_delete(struct op_env *env, const struct msg_object_delete_req *req
 	if (names.len > OBJECT_NAMES_MAX * sizeof(struct object_name))
 		return -E2BIG;
 	for (const char *name, *last = ""; !r && (name = object_names_next(&names)); last = name) {
-		if (!is_object_name(name) || strcmp(last, name) >= 0)
+		if (!object_name_is_valid(name) || strcmp(last, name) >= 0)
 			return -EINVAL;
 		r = op_load_entry(env, INODE_ROOT, name, &in);
 		if (!r)

@@ -8,6 +8,7 @@
 #include "common/hash.h"
 #include "fs/objects/catalog.h"
 #include "fs/objects/map_edit.h"
+#include "fs/snapshot/versions.h"
 
 struct tallied_id {
 	uint64_t writer, number;
@@ -141,10 +142,9 @@ static int write_changes(struct fitting *f)
 {
 	for (size_t i = 0; i < f->keys.nr_items; i++) {
 		const struct batch_item *it = &f->keys.items[i];
-		struct meta_key key = { .len = it->klen };
+		const struct meta_key key = meta_key_copy(it->key, it->klen);
 		VIEW_VALUE(old);
 
-		memcpy(key.b, it->key, it->klen);
 		if (!it->val)
 			batch_del_key(f->batch, &key);
 		else if (view_get(f->view, &key, &old) || old.len != it->vlen ||

@@ -21,6 +21,7 @@
 #include "fs/ops/recount.h"
 #include "fs/quota/promise.h"
 #include "fs/snapshot/saved_blocks.h"
+#include "fs/snapshot/versions.h"
 
 #define PLAN_MAX ((size_t)1 << 30)
 
@@ -220,10 +221,9 @@ static bool matches_head_sum(const struct fs_view *view, uint64_t ino, const str
 /* Old garbage may be in use again, and old inline bytes must not pass for those of a later row. */
 static bool is_harmful_if_old(const struct fs_view *view, const struct batch_item *k)
 {
-	struct meta_key row = { .len = MIN(k->klen, META_KEY_MAX) };
+	struct meta_key row = meta_key_copy(k->key, k->klen);
 	const char kind = *(const char *)k->key;
 
-	memcpy(row.b, k->key, row.len);
 	row.b[0] = META_MAP_ROW;
 	return kind == META_GARBAGE || (kind == META_MAP_BYTES && can_read(view, &row));
 }

@@ -7,6 +7,7 @@
 
 #include "cli/lib/ask.h"
 #include "common/clock.h"
+#include "fs/snapshot/versions.h"
 
 enum { ASK_MS = 10000, FAILOVER_MS = 5000, PAUSE_MS = 200 };
 enum { FIRST_PAGE_BYTES = 16 << 10, PAGE_BYTES = 1 << 20 };
@@ -78,8 +79,7 @@ static int iter_next(struct meta_iter *it, const void **ret_key, size_t *ret_kle
 			return r;
 		if (!k.val || k.klen > META_KEY_MAX)
 			return -EBADMSG;
-		s->after.len = k.klen;
-		memcpy(s->after.b, k.key, k.klen);
+		s->after = meta_key_copy(k.key, k.klen);
 	} while (meta_key_compare(k.key, k.klen, s->from.b, s->from.len) < 0);
 	*ret_key = k.key;
 	*ret_klen = k.klen;

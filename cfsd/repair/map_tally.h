@@ -10,8 +10,6 @@ struct map_tally {
 	uint64_t last_serial;
 };
 
-#define MAP_TALLY(name) __attribute__((cleanup(map_tally_release))) struct map_tally name = { 0 }
-
 int map_tally_take(struct map_tally *t, const struct fs_view *view);
 void map_tally_release(struct map_tally *t);
 int map_tally_add(struct map_tally *t, const struct map_row *row);

@@ -375,11 +375,12 @@ bool mover_holds_back(struct request *r, int status)
 	struct object_service *s = &v->serving->objects;
 	const uint64_t now = volume_now_ms(v);
 	const bool has_moved = s->mover.moved_ms && now < s->mover.moved_ms + PROGRESS_MS;
-	bool has_work = s->mover.queue.first || mover_is_busy(s);
+	bool has_work;
 	struct room_left own;
 
 	if (!s->is_spreading || !job_settings(v))
 		return false;
+	has_work = s->mover.queue.first || mover_is_busy(s);
 	if (status) {
 		has_work |= s->mover.queue.has_dropped || s->usage.has_garbage[0] ||
 			    (has_moved && now < s->mover.moved_ms + 2 * (uint64_t)JOB_RETRY_MS);

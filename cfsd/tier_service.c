@@ -7,9 +7,12 @@
 #include <sys/param.h>
 
 #include "cfsd/tier/tier_task.h"
+#include "cluster/config/junction.h"
+#include "cluster/member/cluster.h"
 #include "common/cleanup.h"
 #include "common/log.h"
 #include "common/mailbox.h"
+#include "common/nsec.h"
 #include "wire/rpc/rpc.h"
 
 enum { LOOK_MS = 1000, TEST_MS = 60000, RETEST_MS = 5000, LOG_AGAIN_MS = 600000 };
@@ -84,6 +87,58 @@ static void post_failure(void *ctx, uint32_t tier, const char *problem)
 		free(f);
 }
 
+/* ---- the label (docs/design/spreading.md) ---- */
+
+static bool keeps_label(const struct tier_service *s, const struct config_tier *t)
+{
+	const struct config_fs *root = config_fs_by_id(s->cfsd->config, JUNCTION_ROOT_FS);
+
+	return t && !t->is_read_only && root && root->server == s->cfsd->id.id;
+}
+
+/* Until the next test puts the new generation into the label, all nodes can learn it. */
+static void advanced(void *ctx, int status)
+{
+	struct tier_watch *w = ctx;
+
+	if (!status)
+		w->due_ms = uv_now(&w->service->cfsd->loop) + RETEST_MS;
+}
+
+/* A node that has just started lets one turn pass, in which a running original gets ahead. */
+static void advance(struct tier_watch *w)
+{
+	struct cfsd *d = w->service->cfsd;
+	const struct cmd_tier_advance cmd = { w->tier, nsec_now() };
+	struct wire_writer bytes = { 0 };
+
+	if (!keeps_label(w->service, config_tier_by_id(d->config, w->tier))) {
+		w->advance_ms = 0;
+		return;
+	}
+	if (uv_now(&d->loop) < w->advance_ms)
+		return;
+	if (w->advance_ms && !config_cmd_encode(&bytes, CMD_tier_advance, &cmd)) {
+		const struct wire_blob command = wire_blob_of(&bytes);
+
+		cluster_order(d->cluster, &command, advanced, w);
+	}
+	wire_writer_release(&bytes);
+	w->advance_ms = uv_now(&d->loop) + TEST_MS;
+}
+
+/* ---- tests ---- */
+
+static enum tier_task take_test(struct tier_watch *w, const struct config_tier *t)
+{
+	if (*w->problem)
+		return TIER_VERIFY;
+	if (!keeps_label(w->service, t) || w->labelled == t->generation)
+		return TIER_FIND;
+	w->labelled = t->generation;
+	return TIER_RENEW;
+}
+
 static void tested(void *ctx, int status, const struct msg_tier_task_rep *result)
 {
 	struct tier_watch *w = ctx;
@@ -92,6 +147,8 @@ static void tested(void *ctx, int status, const struct msg_tier_task_rep *result
 	w->due_ms = uv_now(&w->service->cfsd->loop) + TEST_MS;
 	if (!status)
 		note(w->service, w->tier, result->problem);
+	if (!status && !*result->problem)
+		advance(w);
 }
 
 /* Requests cost money, so only the nodes that use the tiers test them. */
@@ -108,8 +165,8 @@ static void look(uv_timer_t *timer)
 			continue;
 		w->is_testing = true;
 		tier_task_start(s->client,
-				&(struct tier_order){ *w->problem ? TIER_VERIFY : TIER_FIND,
-						      &c->tiers[i], s->cfsd->id.id, tested, w });
+				&(struct tier_order){ take_test(w, &c->tiers[i]), &c->tiers[i],
+						      s->cfsd->id.id, tested, w });
 	}
 }
 
@@ -158,15 +215,25 @@ static void on_task(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 	const struct msg_tier_task_req *m = msg;
 	struct tier_service *s = ctx;
 	const uint64_t tester = (uint64_t)++s->nr_tasks << 32 | s->cfsd->id.id;
+	const struct config *c = s->cfsd->config;
+	const struct config_tier *current;
 	struct config_tier t;
+	struct tier_order order = { m->task, &t, tester, answer, rq };
 
 	(void)conn;
-	if (m->task >= NR_TIER_TASKS || config_tier_decode(&m->tier, &t) < 0)
+	if (m->task >= NR_TIER_TASKS || config_tier_decode(&m->tier, &t) < 0) {
 		rpc_reply(rq, -EINVAL, NULL);
-	else if (m->task == TIER_PURGE && !was_removed(s->cfsd->config, t.id))
+		return;
+	}
+	/* The command may have waited long for the credentials. */
+	current = c ? config_tier_by_id(c, t.id) : NULL;
+	if (current)
+		t.generation = MAX(t.generation, current->generation);
+	snprintf(order.after.text, sizeof(order.after.text), "%s", m->after);
+	if (m->task == TIER_PURGE && !was_removed(c, t.id))
 		rpc_reply(rq, -EAGAIN, NULL);
 	else
-		tier_task_start(s->client, &(struct tier_order){ m->task, &t, tester, answer, rq });
+		tier_task_start(s->client, &order);
 }
 
 void tier_service_init(struct tier_service *s, struct cfsd *cfsd)

@@ -15,6 +15,8 @@ struct tier_watch {
 	uint32_t tier; /* if the configuration lacks it, the entry is free */
 	bool is_testing;
 	uint64_t due_ms;
+	uint64_t labelled; /* the generation that this node last put into the label */
+	uint64_t advance_ms; /* when it may raise the generation; 0: it does not keep the label */
 	char problem[S3_PROBLEM_MAX], logged[S3_PROBLEM_MAX];
 	uint64_t logged_ms;
 	bool is_end_awaited; /* by the log's reader */

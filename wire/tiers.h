@@ -9,6 +9,8 @@ enum tier_task {
 	TIER_FIND = 2, /* gets the label */
 	TIER_VERIFY = 3, /* TIER_FIND and, unless the tier is read-only, TIER_TRY */
 	TIER_PURGE = 4, /* deletes some objects of a tier that was removed */
+	TIER_RENEW = 5, /* TIER_FIND and TIER_LABEL */
+	TIER_LIST = 6, /* gives the next names behind `after` */
 	NR_TIER_TASKS
 };
 

@@ -12,7 +12,7 @@
 #include "fs/objects/catalog.h"
 #include "fs/objects/client.h"
 
-enum { RATE_DEFAULT = 100 << 20, LOG_MS = 60000 };
+enum { STUCK_MS = 10000, LOG_MS = 60000 };
 
 const struct config_fs *job_settings(const struct volume *v)
 {
@@ -71,20 +71,35 @@ void job_count(struct volume *v, uint64_t bytes)
 	struct object_service *s = &v->serving->objects;
 
 	s->due_us = pace_next_us(s->due_us, volume_now_ms(v), bytes,
-				 job_settings(v)->rate ?: RATE_DEFAULT);
+				 job_settings(v)->rate ?: PACE_DEFAULT_RATE);
+}
+
+bool job_is_stuck(const struct object_service *s)
+{
+	return s->error && s->last_failed_ms >= s->first_failed_ms + STUCK_MS;
+}
+
+bool job_may_log(const struct volume *v, uint64_t *logged_ms)
+{
+	if (*logged_ms && volume_now_ms(v) < *logged_ms + LOG_MS)
+		return false;
+	*logged_ms = volume_now_ms(v);
+	return true;
 }
 
 void job_report(struct volume *v, const char *what, int status)
 {
 	struct object_service *s = &v->serving->objects;
-	const bool is_repeated = s->error == -status;
 
 	if (status == -EREMCHG)
 		return;
+	s->failed_job = what;
+	s->last_failed_ms = volume_now_ms(v);
+	if (!s->error)
+		s->first_failed_ms = s->last_failed_ms;
 	s->error = -status;
-	if (!status || !is_repeated || (s->logged_ms && volume_now_ms(v) < s->logged_ms + LOG_MS))
+	if (!job_is_stuck(s) || !job_may_log(v, &s->logged_ms))
 		return;
-	s->logged_ms = volume_now_ms(v);
 	log_warn("fs", "%s: cannot %s: %s. The data stays where it is; see 'cfs status'", v->name,
 		 what, strerror(-status));
 }

@@ -23,6 +23,10 @@ bool job_is_allowed(const struct volume *v);
 void job_count(struct volume *v, uint64_t bytes);
 /* Keeps the result for the status, and logs an error now and then. WHAT follows "cannot". */
 void job_report(struct volume *v, const char *what, int status);
+/* Have all jobs failed for a while? */
+bool job_is_stuck(const struct object_service *s);
+/* True once a minute. */
+bool job_may_log(const struct volume *v, uint64_t *logged_ms);
 
 /* Is the metadata up to LSN durable on all in-sync replicas? If not, it begins a sync. */
 bool job_is_durable(struct volume *v, uint64_t lsn);

@@ -169,6 +169,18 @@ void spreading_prepare(struct request *r, struct op_env *env)
 		object_client_capacity(v->svc->objects, fs, &env->spread.total, &env->spread.free);
 }
 
+void spreading_warn_unreserved(struct request *r)
+{
+	const struct msg_fallocate_req *req = r->msg;
+
+	if (job_may_log(r->v, &r->v->serving->objects.unreserved_ms))
+		log_warn("fs",
+			 "%s: fallocate of %" PRIu64 " bytes for inode %" PRIu64
+			 " reserves no disk space, because the file will spread. "
+			 "Keep that much free, or use a filesystem with spread=off",
+			 r->v->name, req->len, req->ino);
+}
+
 void spreading_stat(struct request *r)
 {
 	const struct msg_spread_stat_req *req = r->msg;
@@ -190,8 +202,9 @@ void spreading_stat(struct request *r)
 			   (fs && s->is_spreading != (fs->spread == SPREAD_ON)),
 	};
 	/* An error is over when nothing is left to do. */
-	if (rep->is_busy || rep->waiting || (fs && fs->tier))
+	if (rep->is_busy || rep->waiting || volume_now_ms(v) < s->last_failed_ms + ACTIVE_MS)
 		rep->error = (uint32_t)s->error;
+	rep->stuck = rep->error && job_is_stuck(s) ? s->failed_job : "";
 	reply_when_committed(r, status);
 }
 

@@ -16,6 +16,8 @@ bool spreading_is_busy(const struct volume *v);
 /* Lets the operation of R read objects and see the data volumes' space. ENV is from commit_env().
  */
 void spreading_prepare(struct request *r, struct op_env *env);
+/* R is a fallocate that has set `reserves_nothing`. */
+void spreading_warn_unreserved(struct request *r);
 /* The messages spread_stat and object_space. */
 void spreading_stat(struct request *r);
 void spreading_serve_space(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq,

@@ -57,7 +57,7 @@ enum { PAGE_BYTES = 1 << 20, DATA_BYTES = 1 << 20, CALL_MS = 10000, FETCHES = 8,
 enum { REFUSALS_MAX = 4 * FETCHES, REFUSAL_PAUSE_MS = 10 };
 
 /* Bytes in a second, unless the filesystem has a rate of its own or hangs on one copy. */
-enum { RATE_DEFAULT = 100 << 20 };
+enum { RATE_DEFAULT = PACE_DEFAULT_RATE };
 
 struct fetch {
 	struct resync *rs;

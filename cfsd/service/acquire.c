@@ -217,8 +217,11 @@ static bool acquire_room(struct request *r, struct op_env *env)
 	bool crowds = !owned && (s == -ENOSPC || (!s && env->room.taken)) && mover_holds_back(r, s);
 	int saving = s >= 0 && !owned && !crowds ? saving_prepare(r, wire_blob_of(&v->txn.extents), &env->room.taken) : 0;
 
-	if (s >= 0 && !owned && !crowds && !saving)
+	if (s >= 0 && !owned && !crowds && !saving) {
+		if (env->reserves_nothing)
+			spreading_warn_unreserved(r);
 		return true;
+	}
 	txn_clear(&v->txn);
 	memset(r->rep, 0, msg_info((uint16_t)type)->rep_size);
 	r->scratch.len = 0;

@@ -5,6 +5,18 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/bytes.h"
+
+struct object_name s3_label_name(void)
+{
+	return object_name(0, &(struct wire_object){ 0 });
+}
+
+static bool is_label(const char *name)
+{
+	return !strcmp(name, s3_label_name().text);
+}
+
 static int put_text(struct wire_writer *w, const char *text)
 {
 	return wire_put_bytes(w, text, strlen(text));
@@ -48,6 +60,7 @@ int s3_call_init(struct s3_call *c, const struct config_tier *t, const struct ob
 		return object_name_is_valid(c->name.text) ? 0 : -EINVAL;
 	if (t->is_read_only)
 		return -EROFS;
+	c->awaits_label = t->generation && !is_label(c->name.text);
 	return rq->verb == OBJECT_PUT ? init_put(c, rq->data) : init_delete(c, rq->data);
 }
 
@@ -82,6 +95,10 @@ int s3_call_prepare(struct s3_call *c, struct s3_request *rq)
 
 	c->received.len = 0;
 	*rq = (struct s3_request){ .method = c->undeleted.len ? "DELETE" : "GET" };
+	if (c->awaits_label) {
+		snprintf(rq->key, sizeof(rq->key), "%s%s", c->folder, s3_label_name().text);
+		return 0;
+	}
 	snprintf(key, sizeof(key), "%s%.59s", c->folder, name);
 	if (c->verb == OBJECT_LIST)
 		return prepare_list(c, key, rq);
@@ -119,17 +136,31 @@ static enum s3_next refused(struct s3_call *c, long http_status, const char *cod
 	return s3_call_failed(c, what, s3_reply_judge(http_status, code));
 }
 
+static enum s3_next pass_label(struct s3_call *c)
+{
+	c->awaits_label = false;
+	c->outcome = (struct s3_outcome){ 0 };
+	return S3_CONTINUE;
+}
+
 /* The damage may have happened on the way. */
-static enum s3_next open_object(struct s3_call *c)
+static enum s3_next open_object(struct s3_call *c, const char *name)
 {
 	struct wire_writer *w = &c->received;
 
-	c->outcome.status = seal_open(c->tier.key, c->name.text, w->buf, w->len);
+	c->outcome.status = seal_open(c->tier.key, name, w->buf, w->len);
 	if (c->outcome.status)
 		return S3_RETRY;
 	c->outcome.result = (struct wire_blob){ w->buf + SEAL_HEAD,
 						(uint32_t)(w->len - SEAL_OVERHEAD) };
-	return S3_DONE;
+	if (is_label(name) && !c->tier.is_read_only && c->outcome.result.len == sizeof(uint64_t) &&
+	    get_be64(c->outcome.result.p) > c->tier.generation)
+		return s3_call_failed(
+			c, "another copy of this cluster has used the bucket",
+			(struct s3_error){
+				-EROFS, false,
+				"if that copy is gone for good, run cfs tier set with --claim" });
+	return c->awaits_label ? pass_label(c) : S3_DONE;
 }
 
 static void take_key(void *ctx, const char *key)
@@ -167,11 +198,16 @@ enum s3_next s3_call_answered(struct s3_call *c, long http_status)
 	bool is_good, is_absent;
 
 	c->outcome = (struct s3_outcome){ 0 };
+	if (c->awaits_label && http_status == 200)
+		return open_object(c, s3_label_name().text);
 	if (c->verb == OBJECT_GET && http_status == 200)
-		return open_object(c);
+		return open_object(c, c->name.text);
 	s3_reply_parse(wire_blob_of(&c->received), take_key, c, &reply);
 	is_good = http_status == 200 && !*reply.code;
 	is_absent = http_status == 404 && !strcmp(reply.code, "NoSuchKey");
+	/* A tier that is being added or purged has no label. */
+	if (c->awaits_label)
+		return is_absent ? pass_label(c) : refused(c, http_status, reply.code);
 	if (c->verb == OBJECT_GET && is_absent) {
 		c->outcome.status = -ENOENT;
 		return S3_DONE;

@@ -23,6 +23,7 @@ struct s3_call {
 	char folder[TIER_FOLDER_MAX];
 	struct wire_writer body, names;
 	bool is_sealed;
+	bool awaits_label; /* A put or a deletion first checks that the folder is this cluster's. */
 	struct wire_blob undeleted; /* in `names`, for a service that deletes only one at a time */
 	char token[S3_TEXT_MAX];
 	bool is_unsorted;
@@ -32,6 +33,9 @@ struct s3_call {
 };
 
 enum s3_next { S3_DONE, S3_CONTINUE, S3_RETRY };
+
+/* The label holds a generation of the tier, as 8 bytes in big-endian order. */
+struct object_name s3_label_name(void);
 
 /* Copies T and RQ. 0, -EINVAL, -ENOMEM, or -EROFS. Release C in any case. */
 int s3_call_init(struct s3_call *c, const struct config_tier *t, const struct object_request *rq);

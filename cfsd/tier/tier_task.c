@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/bytes.h"
+
 enum step { END, PUT_LABEL, GET_LABEL, PUT_TEST, GET_TEST, LIST_TEST, DELETE_TEST, LIST, DELETE };
 
 static const enum step plans[NR_TIER_TASKS][6] = {
@@ -13,6 +15,8 @@ static const enum step plans[NR_TIER_TASKS][6] = {
 	[TIER_FIND] = { GET_LABEL },
 	[TIER_VERIFY] = { GET_LABEL, PUT_TEST, GET_TEST, LIST_TEST, DELETE_TEST },
 	[TIER_PURGE] = { LIST, DELETE },
+	[TIER_RENEW] = { GET_LABEL, PUT_LABEL },
+	[TIER_LIST] = { LIST },
 };
 
 struct task {
@@ -21,11 +25,12 @@ struct task {
 	struct config_tier tier;
 	struct object_name test;
 	const enum step *step;
+	uint8_t label[sizeof(uint64_t)];
 };
 
-static void end(struct task *t, int status, const char *problem, bool has_more)
+static void end(struct task *t, int status, struct msg_tier_task_rep result)
 {
-	t->order.done(t->order.ctx, status, &(struct msg_tier_task_rep){ problem, has_more });
+	t->order.done(t->order.ctx, status, &result);
 	free(t);
 }
 
@@ -35,22 +40,22 @@ static void step_ended(void *ctx, const struct s3_outcome *outcome);
 static void start_step(struct task *t, struct wire_blob previous)
 {
 	const struct wire_object before_test = { .writer = t->order.tester };
-	const struct object_name label = object_name(0, &(struct wire_object){ 0 });
+	const struct object_name label = s3_label_name();
 	const struct wire_blob test = { &t->test, sizeof(t->test) };
 	const struct object_request requests[] = {
-		[PUT_LABEL] = { OBJECT_PUT, .name = label },
+		[PUT_LABEL] = { OBJECT_PUT, .name = label, .data = { t->label, sizeof(t->label) } },
 		[GET_LABEL] = { OBJECT_GET, .name = label },
 		[PUT_TEST] = { OBJECT_PUT, .name = t->test, .data = test },
 		[GET_TEST] = { OBJECT_GET, .name = t->test },
 		[LIST_TEST] = { OBJECT_LIST, .name = object_name(0, &before_test) },
 		[DELETE_TEST] = { OBJECT_DELETE, .data = test },
-		[LIST] = { OBJECT_LIST },
+		[LIST] = { OBJECT_LIST, .name = t->order.after },
 		[DELETE] = { OBJECT_DELETE, .data = previous },
 	};
 	const int r = s3_client_call(t->client, &t->tier, &requests[*t->step], step_ended, t);
 
 	if (r < 0)
-		end(t, r, "", false);
+		end(t, r, (struct msg_tier_task_rep){ "" });
 }
 
 static const char *problem_of(const struct task *t, const struct s3_outcome *o)
@@ -74,9 +79,11 @@ static void step_ended(void *ctx, const struct s3_outcome *outcome)
 	const enum step last = *t->step++;
 
 	if (*problem || outcome->status)
-		end(t, *problem ? 0 : outcome->status, problem, false);
-	else if (*t->step == END || (last == LIST && !outcome->result.len))
-		end(t, 0, "", last == DELETE);
+		end(t, *problem ? 0 : outcome->status, (struct msg_tier_task_rep){ problem });
+	else if (last == LIST && (*t->step == END || !outcome->result.len))
+		end(t, 0, (struct msg_tier_task_rep){ "", .names = outcome->result });
+	else if (*t->step == END)
+		end(t, 0, (struct msg_tier_task_rep){ "", last == DELETE });
 	else
 		start_step(t, outcome->result);
 }
@@ -93,5 +100,6 @@ void tier_task_start(struct s3_client *client, const struct tier_order *order)
 	}
 	*t = (struct task){ client, *order, *order->tier, object_name(0, &test),
 			    plans[only_finds ? TIER_FIND : order->task] };
+	put_be64(t->label, t->tier.generation);
 	start_step(t, (struct wire_blob){ 0 });
 }

@@ -13,6 +13,7 @@ struct tier_order {
 	/* Called once, maybe before the return. With a negative STATUS, no result is known. */
 	void (*done)(void *ctx, int status, const struct msg_tier_task_rep *result);
 	void *ctx;
+	struct object_name after; /* for TIER_LIST */
 };
 
 void tier_task_start(struct s3_client *client, const struct tier_order *order);

@@ -75,7 +75,9 @@ struct object_service {
 	uint64_t due_us; /* the rate of all jobs together */
 	uint64_t durable_lsn, syncing_lsn, sync_at_ms;
 	int error; /* of the last job */
-	uint64_t logged_ms, lost_ms;
+	const char *failed_job; /* With an error: what it did, */
+	uint64_t first_failed_ms, last_failed_ms; /* and since when no job has succeeded. */
+	uint64_t logged_ms, lost_ms, unreserved_ms;
 
 	/* What the keys `u` said at that time. */
 	struct {

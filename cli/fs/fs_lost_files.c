@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* cfs fs lost-files */
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -7,6 +8,7 @@
 #include "cli/lib/integrity.h"
 #include "cli/recovery/lost_files.h"
 #include "cli/recovery/remote_keys.h"
+#include "cli/tier/tier.h"
 #include "common/escape.h"
 #include "fs/inode/inode.h"
 
@@ -27,6 +29,14 @@ static const struct fs_view *open_volume(void *ctx, uint32_t id)
 	return NULL;
 }
 
+static int list_tier(void *ctx, uint32_t id, const char *after, struct wire_writer *names)
+{
+	const struct cli_node *n = ((struct remote_keys *)ctx)->node;
+	const struct config_tier *t = config_tier_by_id(n->config, id);
+
+	return !t || tier_list_objects(n, t, after, names) ? 0 : -EHOSTUNREACH;
+}
+
 static void print_path(void *ctx, const char *path)
 {
 	(void)ctx;
@@ -37,7 +47,8 @@ int fs_lost_files(struct cli_node *n, const struct fs_args *a)
 {
 	const struct config_fs *fs = fs_find_own(n, a->words[0]);
 	struct remote_keys keys = { 0 }, volume = { .node = n };
-	struct lost_files lf = { fs ? fs->id : 0, &keys.view, open_volume, print_path, &volume };
+	struct lost_files lf = { fs ? fs->id : 0, &keys.view, open_volume,
+				 print_path,	  &volume,    list_tier };
 	int r;
 
 	if (!fs)

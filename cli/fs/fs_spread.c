@@ -23,6 +23,7 @@ struct progress {
 	uint64_t bytes; /* on data volumes */
 	uint64_t leaving; /* of those, where the settings do not want them */
 	uint64_t lost; /* on data volumes that were destroyed */
+	uint64_t unserved; /* on data volumes that have no server */
 	uint64_t waiting;
 	unsigned pools;
 	int error;
@@ -41,6 +42,7 @@ static void count_place(const struct config *c, const struct config_fs *fs,
 	else
 		p->bytes += u->bytes;
 	if (volume) {
+		p->unserved += node_is_up(c, volume->server) ? 0 : u->bytes;
 		p->pools |= 1u << volume->copies;
 		p->leaving += config_fs_spreads_to(fs, volume) ? 0 : u->bytes;
 	}
@@ -92,6 +94,8 @@ static void print_progress(const struct config_fs *fs, const struct progress *p)
 		printf(", returning");
 	if (p->waiting && fs->spread == SPREAD_ON)
 		printf("; at most %s to go", units_size(p->waiting, size));
+	if (p->unserved)
+		printf("; %s NOT SERVED (see cfs status)", units_size(p->unserved, size));
 	if (p->lost)
 		printf("; %s LOST with destroyed data volumes", units_size(p->lost, size));
 	if (p->error)
@@ -142,10 +146,11 @@ void fs_spread_add_progress(const struct cli_node *n, const struct config_fs *fs
 
 	if (ask_progress(n, fs, &p))
 		json_object_set_new(row, "spreading",
-				    json_pack("{sI sI sI sI sb ss?}", "bytes", (json_int_t)p.bytes,
-					      "waiting", (json_int_t)p.waiting, "leaving",
-					      (json_int_t)p.leaving, "lost", (json_int_t)p.lost,
-					      "busy", p.is_busy, "error",
+				    json_pack("{sI sI sI sI sI sb ss?}", "bytes",
+					      (json_int_t)p.bytes, "waiting", (json_int_t)p.waiting,
+					      "leaving", (json_int_t)p.leaving, "lost",
+					      (json_int_t)p.lost, "unserved",
+					      (json_int_t)p.unserved, "busy", p.is_busy, "error",
 					      p.error ? strerror(p.error) : NULL));
 }
 

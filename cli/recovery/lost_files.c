@@ -36,8 +36,8 @@ struct loss_search {
 	struct lost_files *lf;
 	struct sought_object *objects;
 	struct noted_inode *inodes;
-	uint32_t *volumes; /* common/by_id.h */
-	size_t nr_volumes;
+	uint32_t *places; /* common/by_id.h */
+	size_t nr_places;
 };
 
 static int scan(struct loss_search *ls, uint8_t kind,
@@ -66,38 +66,75 @@ static int note_object(struct loss_search *ls, const struct view_scan *s)
 	struct catalog_entry e;
 	struct sought_id id;
 
-	if (catalog_decode(s->at.val, s->at.vlen, &e) || e.object.place & PLACE_TIER)
+	if (catalog_decode(s->at.val, s->at.vlen, &e) ||
+	    (e.object.place & PLACE_TIER && !ls->lf->list_tier))
 		return 0;
 	id = (struct sought_id){ e.object.writer, e.object.number };
 	/* NOLINTNEXTLINE(clang-analyzer-core.Undefined*): it cannot read a struct as bytes */
 	sought = HASH_LOOKUP_OR_ADD(ls->objects, id, id);
-	if (!sought || !BY_ID_ADD(ls->volumes, ls->nr_volumes, e.object.place))
+	if (!sought || !BY_ID_ADD(ls->places, ls->nr_places, e.object.place))
 		return -ENOMEM;
 	sought->copy = e.object.copy;
 	sought->place = e.object.place;
 	return 0;
 }
 
-static int note_stored(struct loss_search *ls, const struct fs_view *volume, uint32_t place)
+/* False: NAME is behind the filesystem's objects. */
+static bool note_stored(struct loss_search *ls, const char *name, uint32_t place)
 {
-	struct wire_object o = { 0 };
-	uint32_t fs = ls->lf->fs;
-	struct object_name name = object_name(fs, &o);
+	struct sought_object *sought;
+	struct wire_object o;
+	uint32_t fs;
+
+	if (!object_name_parse(name, &fs, &o))
+		return true;
+	sought = fs == ls->lf->fs ? find_object(ls, &o) : NULL;
+	if (sought && sought->copy == o.copy && sought->place == place)
+		sought->is_stored = true;
+	return fs == ls->lf->fs;
+}
+
+static int search_volume(struct loss_search *ls, uint32_t place)
+{
+	const struct fs_view *volume = ls->lf->open_volume(ls->lf->ctx, place);
+	struct object_name name = object_name(ls->lf->fs, &(struct wire_object){ 0 });
+
+	if (!volume)
+		return 0;
+
 	VIEW_SCAN(s, volume, KEY_DENTRY(INODE_ROOT, name.text), VIEW_SAME_NUMBER);
 
-	while (fs == ls->lf->fs && view_next(&s)) {
+	while (view_next(&s)) {
 		size_t len;
 		const char *text = meta_key_name(s.at.key, s.at.klen, &len);
-		struct sought_object *sought;
 
 		snprintf(name.text, sizeof(name.text), "%.*s", (int)len, text);
-		sought = object_name_parse(name.text, &fs, &o) && fs == ls->lf->fs ?
-				 find_object(ls, &o) :
-				 NULL;
-		if (sought && sought->copy == o.copy && sought->place == place)
-			sought->is_stored = true;
+		if (!note_stored(ls, name.text, place))
+			break;
 	}
 	return s.err;
+}
+
+static int search_tier(struct loss_search *ls, uint32_t place)
+{
+	struct object_name after = object_name(ls->lf->fs, &(struct wire_object){ 0 });
+	struct wire_writer page = { 0 };
+	int r = 0;
+
+	for (bool has_more = true; !r && has_more; page.len = 0) {
+		struct wire_blob names;
+
+		r = ls->lf->list_tier(ls->lf->ctx, place & ~PLACE_TIER, after.text, &page) ?:
+											     page.err;
+		names = wire_blob_of(&page);
+		has_more = false;
+		for (const char *name; !r && (name = object_names_next(&names));) {
+			has_more = note_stored(ls, name, place);
+			snprintf(after.text, sizeof(after.text), "%s", name);
+		}
+	}
+	wire_writer_release(&page);
+	return r;
 }
 
 /* In a running cluster the object may have moved since the first look at the catalog. */
@@ -117,11 +154,8 @@ static int find_missing_objects(struct loss_search *ls)
 {
 	int r = scan(ls, META_OBJECT, note_object);
 
-	for (size_t i = 0; !r && i < ls->nr_volumes; i++) {
-		const struct fs_view *volume = ls->lf->open_volume(ls->lf->ctx, ls->volumes[i]);
-
-		r = volume ? note_stored(ls, volume, ls->volumes[i]) : 0;
-	}
+	for (size_t i = 0; !r && i < ls->nr_places; i++)
+		r = (ls->places[i] & PLACE_TIER ? search_tier : search_volume)(ls, ls->places[i]);
 	return r < 0 ? r : scan(ls, META_OBJECT, confirm_missing);
 }
 
@@ -241,6 +275,6 @@ int lost_files_find(struct lost_files *lf)
 		free(in->name);
 	HASH_FREE_ALL(ls.inodes);
 	HASH_FREE_ALL(ls.objects);
-	free(ls.volumes);
+	free(ls.places);
 	return r;
 }

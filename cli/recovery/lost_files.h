@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Finds the files that lack a part, by comparing a filesystem's catalog with the names in its data
- * volumes. It reads keys in order, so the views may be remote. It does not look at tiers.
+ * volumes and tiers. It reads keys in order, so the views may be remote.
  */
 #ifndef CFS_CLI_LOST_FILES_H
 #define CFS_CLI_LOST_FILES_H
 
 #include "fs/kv/view.h"
+#include "wire/message.h"
 
 struct lost_files {
 	uint32_t fs;
@@ -16,6 +17,8 @@ struct lost_files {
 	/* Gets each name of such a file, from the top of the filesystem. */
 	void (*found)(void *ctx, const char *path);
 	void *ctx;
+	/* Appends a tier's next names behind AFTER. 0 or -errno. NULL: tiers are not checked. */
+	int (*list_tier)(void *ctx, uint32_t id, const char *after, struct wire_writer *names);
 	uint64_t nr_named, nr_nameless; /* the result; the latter are removed or of snapshots */
 };
 

@@ -138,6 +138,15 @@ static void judge_tiers(struct status *s)
 		report(s, STATUS_DEGRADED, "tier", "%s", json_string_value(text));
 }
 
+static void judge_spreading(struct status *s)
+{
+	const json_t *text;
+	size_t i;
+
+	json_array_foreach(s->stuck_moves, i, text)
+		report(s, STATUS_DEGRADED, "spreading", "%s", json_string_value(text));
+}
+
 static void judge_disks(struct status *s)
 {
 	const json_t *disk;
@@ -284,6 +293,7 @@ void status_judge(struct status *s)
 	judge_nodes(s);
 	judge_disks(s);
 	judge_tiers(s);
+	judge_spreading(s);
 	if (s->quorum)
 		judge_replicas(s);
 	judge_links(s);

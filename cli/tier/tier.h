@@ -25,6 +25,9 @@ const struct config_tier *tier_find(const char *verb, const struct config *c, co
 bool tier_run_task(const struct cli_node *n, const struct config_tier *t, enum tier_task task);
 bool tier_run_everywhere(const struct cli_node *n, const struct config_tier *t,
 			 enum tier_task task);
+/* Appends the next names behind AFTER, as OBJECT_LIST gives them. False after saying why. */
+bool tier_list_objects(const struct cli_node *n, const struct config_tier *t, const char *after,
+		       struct wire_writer *names);
 
 struct tier_usage {
 	uint64_t bytes, garbage;

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "cli/lib/reach.h"
+#include "cli/lib/spread_stats.h"
 #include "cli/tier/tier.h"
-#include "common/cleanup.h"
 #include "common/escape.h"
 #include "fs/objects/object.h"
 
@@ -26,6 +26,7 @@ struct tasking {
 	const struct config *config;
 	bool is_for_all;
 	size_t first; /* of the nodes that can be asked */
+	struct wire_writer *names; /* for TIER_LIST */
 	size_t nr_good;
 	bool has_more;
 	int error;
@@ -52,6 +53,8 @@ static void task_answered(void *ctx, size_t node, const void *reply)
 	struct tasking *k = ctx;
 
 	k->has_more = rep->has_more;
+	if (k->names && rep->names.len)
+		wire_put_bytes(k->names, rep->names.p, rep->names.len);
 	if (*rep->problem)
 		format_line(k->problem, sizeof(k->problem), "%s cannot use the bucket: %s",
 			    k->config->nodes[node].name, rep->problem);
@@ -68,10 +71,9 @@ static void task_failed(void *ctx, size_t node, int err)
 		    k->config->nodes[node].name, strerror(-err));
 }
 
-static bool run(const struct cli_node *n, const struct config_tier *t, enum tier_task task,
-		bool is_for_all)
+static bool run(const struct cli_node *n, const struct config_tier *t, struct msg_tier_task_req req,
+		bool is_for_all, struct wire_writer *names)
 {
-	struct msg_tier_task_req req = { (uint8_t)task };
 	struct wire_writer w = { 0 };
 	struct tasking k = { 0 };
 	const struct cli_round round = { .port_offset = PORT_FILES,
@@ -92,7 +94,7 @@ static bool run(const struct cli_node *n, const struct config_tier *t, enum tier
 	do {
 		if (k.error)
 			uv_sleep(BEHIND_MS);
-		k = (struct tasking){ n->config, is_for_all, first };
+		k = (struct tasking){ n->config, is_for_all, first, names };
 		cli_ask_round(n, n->config, &round);
 	} while (k.has_more || (k.error == -EAGAIN && ++nr_tries < BEHIND_TRIES));
 	wire_writer_release(&w);
@@ -104,12 +106,18 @@ static bool run(const struct cli_node *n, const struct config_tier *t, enum tier
 
 bool tier_run_task(const struct cli_node *n, const struct config_tier *t, enum tier_task task)
 {
-	return run(n, t, task, false);
+	return run(n, t, (struct msg_tier_task_req){ (uint8_t)task, .after = "" }, false, NULL);
 }
 
 bool tier_run_everywhere(const struct cli_node *n, const struct config_tier *t, enum tier_task task)
 {
-	return run(n, t, task, true);
+	return run(n, t, (struct msg_tier_task_req){ (uint8_t)task, .after = "" }, true, NULL);
+}
+
+bool tier_list_objects(const struct cli_node *n, const struct config_tier *t, const char *after,
+		       struct wire_writer *names)
+{
+	return run(n, t, (struct msg_tier_task_req){ TIER_LIST, .after = after }, false, names);
 }
 
 /* ---- usage ---- */
@@ -118,39 +126,13 @@ struct counting {
 	const struct config *config;
 	uint64_t version;
 	struct tier_usage *usages;
-	size_t *next_fs; /* for each node */
-	bool *is_counted; /* for each filesystem */
-	struct msg_spread_stat_req req;
+	bool is_counted[CONFIG_FS_MAX];
 };
 
-static uint32_t usage_connect_ms(void *ctx, size_t node)
+static void count(void *ctx, const struct config_fs *fs, const struct msg_spread_stat_rep *rep)
 {
-	const struct config *c = ((struct counting *)ctx)->config;
-	const struct config_node *n = &c->nodes[node];
-
-	return n->state == NODE_UP && config_node_uses_tiers(c, n->id) ? TIER_ASK_MS : 0;
-}
-
-static const void *next_stat(void *ctx, size_t node)
-{
-	struct counting *k = ctx;
-
-	while (k->next_fs[node] < k->config->nr_fs) {
-		const struct config_fs *fs = &k->config->fs[k->next_fs[node]++];
-
-		k->req = (struct msg_spread_stat_req){ fs->id, fs->epoch };
-		if (config_fs_takes_tier(fs) && fs->server == k->config->nodes[node].id)
-			return &k->req;
-	}
-	return NULL;
-}
-
-static void count(void *ctx, size_t node, const void *reply)
-{
-	const struct msg_spread_stat_rep *rep = reply;
 	struct wire_reader r = wire_reader_of(&rep->places);
 	struct counting *k = ctx;
-	const size_t fs = k->next_fs[node] - 1;
 	struct wire_place_usage place;
 
 	while (r.p != r.end) {
@@ -166,41 +148,24 @@ static void count(void *ctx, size_t node, const void *reply)
 		u->bytes += place.bytes;
 		u->garbage += place.garbage;
 		if (place.bytes && rep->error) {
-			u->failing = &k->config->fs[fs];
+			u->failing = fs;
 			u->error = (int)rep->error;
 		}
 	}
-	k->is_counted[fs] = rep->version >= k->version;
-}
-
-static bool goes_on(void *ctx, size_t node, int err)
-{
-	(void)ctx;
-	(void)node;
-	return err != -ETIMEDOUT;
+	k->is_counted[fs - k->config->fs] = rep->version >= k->version;
 }
 
 void tier_ask_usages(const struct cli_node *n, uint64_t version,
 		     struct tier_usage ret_usages[CONFIG_TIERS_MAX])
 {
 	const struct config *c = n->config;
-	_cleanup_free_ size_t *next_fs = calloc(c->nr_nodes, sizeof(*next_fs));
-	bool is_counted[CONFIG_FS_MAX] = { 0 };
-	struct counting k = { c, version, ret_usages, next_fs, is_counted };
-	const struct cli_round round = { .port_offset = PORT_FILES,
-					 .type = MSG_spread_stat,
-					 .timeout_ms = TIER_ASK_MS,
-					 .connect_ms = usage_connect_ms,
-					 .next_request = next_stat,
-					 .answered = count,
-					 .refused = goes_on,
-					 .ctx = &k };
+	struct counting k = { c, version, ret_usages };
 
 	memset(ret_usages, 0, CONFIG_TIERS_MAX * sizeof(*ret_usages));
-	if (next_fs && c->nr_tiers)
-		cli_ask_round(n, c, &round);
+	if (c->nr_tiers)
+		spread_stats_ask(n, c, NULL, TIER_ASK_MS, count, &k);
 	for (size_t fs = 0; fs < c->nr_fs; fs++)
 		for (size_t i = 0; i < c->nr_tiers; i++)
-			if (config_fs_takes_tier(&c->fs[fs]) && !is_counted[fs])
+			if (config_fs_takes_tier(&c->fs[fs]) && !k.is_counted[fs])
 				ret_usages[i].unknown = &c->fs[fs];
 }

@@ -2,12 +2,14 @@
 /* cfs tier add and set. Nothing enters the configuration before the nodes have tested it. */
 #include <errno.h>
 #include <stdio.h>
+#include <sys/param.h>
 #include <sys/random.h>
 
 #include "cli/lib/args.h"
 #include "cli/tier/tier.h"
 #include "cli/tier/tier_input.h"
 #include "common/escape.h"
+#include "common/nsec.h"
 
 static bool accepts(const char *fault)
 {
@@ -71,7 +73,8 @@ int tier_add(struct cli_node *n, const struct tier_args *a)
 {
 	struct config_tier t = { .access = { .key_id = "?", .secret = "?" },
 				 .is_default = !a->no_default,
-				 .cold_after_s = a->cold_after_s };
+				 .cold_after_s = a->cold_after_s,
+				 .generation = nsec_now() };
 	struct wire_writer w = { 0 };
 	int r;
 
@@ -123,6 +126,8 @@ int tier_set(struct cli_node *n, const struct tier_args *a)
 	t.is_read_only &= !a->claim;
 	if (!take_access(&t, a, a->credentials))
 		return EXIT_USAGE;
+	if (a->claim)
+		t.generation = MAX(t.generation + 1, nsec_now());
 	/* At a new address, the old label is the proof that the objects are there. */
 	if (a->claim && !moves && !tier_run_task(n, &t, TIER_LABEL))
 		return 1;

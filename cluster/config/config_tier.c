@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "cluster/config/config_apply.h"
 #include "cluster/config/config_spread.h"
@@ -131,6 +132,7 @@ void config_tier_encode(struct wire_writer *w, const struct config_tier *t)
 	wire_put_blob(w, &(struct wire_blob){ t->key, sizeof(t->key) });
 	wire_put_u32(w, &t->cold_after_s);
 	wire_put_u64(w, &t->removal);
+	wire_put_u64(w, &t->generation);
 }
 
 static int get_tier(struct wire_reader *r, struct config_tier *ret_tier)
@@ -149,7 +151,7 @@ static int get_tier(struct wire_reader *r, struct config_tier *ret_tier)
 	    get_flag(r, &t.is_default) || get_flag(r, &t.is_read_only) ||
 	    wire_get_u64(r, &t.folder) || wire_get_blob(r, &key) || key.len != sizeof(t.key) ||
 	    wire_get_u32(r, &t.cold_after_s) || wire_get_u64(r, &t.removal) ||
-	    config_tier_fault(&t))
+	    wire_get_u64(r, &t.generation) || config_tier_fault(&t))
 		return -EBADMSG;
 	memcpy(t.key, key.p, sizeof(t.key));
 	*ret_tier = t;
@@ -275,10 +277,23 @@ int apply_tier_set(struct config *c, const struct cmd_tier_set *cmd)
 	t->is_default = wanted.is_default;
 	t->is_read_only = wanted.is_read_only;
 	t->access = wanted.access;
+	t->generation = MAX(t->generation, wanted.generation);
 	t->cold_after_s = cmd->cold_after_s ?: t->cold_after_s;
 	for (size_t i = 0; cmd->cold_after_s && i < c->nr_fs; i++)
 		if (c->fs[i].tier == t->id)
 			c->fs[i].cold_after_s = cmd->cold_after_s;
+	return 0;
+}
+
+int apply_tier_advance(struct config *c, const struct cmd_tier_advance *cmd)
+{
+	struct config_tier *t = BY_ID_FIND(c->tiers, c->nr_tiers, cmd->tier);
+
+	if (c->level < CONFIG_TIER_LEVEL)
+		return -EOPNOTSUPP;
+	if (!t)
+		return -ENOENT;
+	t->generation = MAX(t->generation + 1, cmd->generation);
 	return 0;
 }
 

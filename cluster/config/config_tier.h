@@ -29,8 +29,9 @@ struct config_tier {
 	bool is_default; /* New filesystems get it, */
 	uint32_t cold_after_s; /* with this time. */
 	bool is_read_only; /* since cfs recover: the original cluster may still need the objects */
-	uint64_t
-		removal; /* It is being emptied, and this number names the attempt. 0: it is not. */
+	uint64_t removal; /* It is being emptied, and this names the attempt. 0: it is not. */
+	/* Only rises. The label in the bucket has a higher one only if another cluster wrote it. */
+	uint64_t generation;
 };
 
 const struct config_tier *config_tier_by_id(const struct config *c, uint32_t id);

@@ -300,6 +300,7 @@ static bool is_an_order(const struct wire_blob *b)
 	case CMD_range_set:
 	case CMD_service_remove:
 	case CMD_tier_add:
+	case CMD_tier_advance:
 	case CMD_tier_empty:
 	case CMD_tier_remove:
 	case CMD_tier_set:

@@ -54,8 +54,16 @@ eventually 120 "the cluster is healthy" is_healthy
 step "without delegations, the primary passes the file on"
 on node1 cfs fs set root ack=copies
 on node6 fallocate -l ${size}M /cluster/file
+[[ $(for node in "${nodes[@]}"; do lab log "$node"; done) == *"reserves no disk space"* ]] || fail "no warning"
 large node6 write /cluster/file $size
 large node5 read /cluster/file $size
+eventually 120 "the cluster is healthy" is_healthy
+
+step "data that cannot move is a problem"
+on node1 cfs fs set root spread=off --no-wait
+is_stuck() { [[ $(on node1 cfs status --check || true) == *"root cannot bring data back"*"add a disk"* ]]; }
+eventually 120 "the status tells of it" is_stuck
+on node1 rm /cluster/file
 eventually 120 "the cluster is healthy" is_healthy
 
 step "a filesystem that its users have filled spreads to two new nodes"

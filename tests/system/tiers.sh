@@ -119,7 +119,10 @@ s3_file "$key" -o /tmp/object
 on node3 sh -ec 'cp /tmp/object /tmp/damaged; echo damage | dd of=/tmp/damaged seek=99 conv=notrunc status=none'
 s3_file "$key" -o /dev/null -T /tmp/damaged
 must_fail "Input/output error" equals_twin back
+s3_file "$key" -o /dev/null -X DELETE
+must_be "the lost files" "$(on node2 sh -c '! cfs fs lost-files root')" back
 s3_file "$key" -o /dev/null -T /tmp/object
+on node2 cfs fs lost-files root
 eventually 60 "the restored object is read" equals_twin back
 on node1 cfs fs acknowledge-loss root
 
@@ -147,6 +150,31 @@ sleep 2
 must_be "the bucket's content" "$(objects)" "$before"
 on node1 cfs tier set cold --claim
 eventually 60 "the garbage is gone" holds 7
+
+step "the copy of the cluster that has fallen behind deletes nothing"
+before=$(objects)
+lab kill node1
+lab start node2 &
+lab start node3
+wait $!
+on node2 rm /cluster/last
+is_refused() { [[ $(on node2 cfs status || true) == *"another copy of this cluster"* ]]; }
+eventually 60 "the old cluster notices the new one" is_refused
+sleep 3
+must_be "the bucket's content" "$(objects)" "$before"
+for node in node2 node3; do lab kill $node; done
+lab start node1
+eventually 60 "the new cluster keeps the tier" holds 7
+
+if ! is_short; then
+	step "a running cluster renews the label"
+	label() { s3_file "$(s3_keys_in "$folder" | sed -n '/\/[0-]*$/p')" | cksum; }
+	is_renewed() { [[ $(label) != "$before" ]]; }
+	sleep 10
+	before=$(label)
+	eventually 150 "the label has changed" is_renewed
+	has_state ok
+fi
 
 step "no secret is shown"
 shown=$(

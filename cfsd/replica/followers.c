@@ -73,8 +73,9 @@ void followers_conn_down(struct volume *v, struct rpc_conn *conn)
 bool follower_is_there(struct volume *v, const struct follower *f)
 {
 	const struct config_node *n = config_node_by_id(v->svc->config, f->node);
+	const struct config_fs *fs = config_fs_by_id(v->svc->config, v->fs);
 
-	return n && n->state == NODE_UP && rpc_conn_silence(f->conn) < TIME_MEMBER_ANSWER_MS;
+	return n && n->state == NODE_UP && rpc_conn_silence(f->conn) < (fs && fs->is_data ? TIME_BULK_SILENT_MS : TIME_MEMBER_ANSWER_MS);
 }
 
 void followers_listen(struct volume *v)

@@ -6,13 +6,12 @@
 #include <utlist.h>
 
 #include "cluster/client/peers.h"
+#include "cluster/config/times.h"
 #include "common/cleanup.h"
 
 enum {
 	TICK_MS = 100,
-	CONNECT_MS = 700,
 	PING_MS = 300, /* TCP notices a dead machine only while it has something to send. */
-	SILENT_MS = 700,
 	ANSWER_MS = 20000,
 	PAUSE_MS = 1000,
 	QUESTIONS_MAX = 64, /* about space, in one tick */
@@ -309,7 +308,7 @@ static void listen_to(void *ctx, int status, struct rpc_conn *conn)
 	if (call && now >= call->pinged_ms + TICK_MS) {
 		const uint32_t silence_ms = rpc_conn_silence(conn);
 
-		if (silence_ms >= SILENT_MS && silence_ms != UINT32_MAX) {
+		if (silence_ms >= TIME_BULK_SILENT_MS && silence_ms != UINT32_MAX) {
 			lose_node(call);
 		} else if (now >= call->pinged_ms + PING_MS) {
 			call->pinged_ms = now;
@@ -439,7 +438,7 @@ int object_client_new(const struct object_client_conf *conf, struct object_clien
 {
 	const struct peers_conf peers = { .rpc = conf->rpc,
 					  .port_offset = conf->port_offset,
-					  .connect_ms = CONNECT_MS,
+					  .connect_ms = TIME_BULK_SILENT_MS,
 					  .is_patient = true };
 	struct object_client *cl = calloc(1, sizeof(*cl));
 	int r = cl ? peers_new(&peers, &cl->peers) : -ENOMEM;

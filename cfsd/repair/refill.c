@@ -9,6 +9,8 @@
 #include "cfsd/repair/dispute.h"
 #include "cfsd/repair/map_refill.h"
 #include "cfsd/store/store_repair.h"
+#include "cluster/lease/lease.h"
+#include "fs/kv/store_keys.h"
 #include "fs/ops/content.h"
 
 struct refill {
@@ -16,6 +18,7 @@ struct refill {
 	struct census census;
 	const struct refill_source *source;
 	bool source_has_all_names; /* of one moment, and their inodes */
+	bool has_later_names; /* than the source, wherever they differ */
 	bool takes_lost_targets; /* names whose inodes are missing too */
 	size_t nr_taken; /* keys, in this round */
 };
@@ -225,7 +228,7 @@ static int take_part(struct refill *rf, const struct inode *ours, const struct i
 	if (is_same && src->may_replace &&
 	    (kind == META_DENTRY ? rf->source_has_all_names : src->quality == KEYS_WHOLE))
 		return replace_all(rf, from);
-	if (kind == META_DENTRY && src->may_replace)
+	if (kind == META_DENTRY && src->may_replace && !rf->has_later_names)
 		return merge_names(rf, ours, theirs);
 	r = is_new ? 1 : census_lacks(&rf->census, ours, kind);
 	if (r <= 0)
@@ -337,6 +340,15 @@ static int mark_lost_contents(struct meta *m)
 	return store_mend(m, content_mark_lost);
 }
 
+static bool has_all_changes_up_to(const struct fs_view *view, struct wire_logpos pos)
+{
+	struct store_keys keys;
+	VIEW_VALUE(mark);
+
+	return !view_get(view, KEY_REPAIR_DROPPED_NOTHING, &mark) &&
+	       !store_keys_load(view, &keys) && !logpos_is_before(keys.pos, pos);
+}
+
 /* A key that is taken can lead to further ones, so it goes round until nothing is new. */
 int refill_from(struct meta *m, const struct refill_source *source)
 {
@@ -346,6 +358,7 @@ int refill_from(struct meta *m, const struct refill_source *source)
 	int r = source->quality == KEYS_EXACT ? census_lacks_names(&source->view) : 0;
 
 	rf.source_has_all_names = source->quality != KEYS_MIXED && !r;
+	rf.has_later_names = has_all_changes_up_to(&rf.census.view, source->pos);
 	if (r >= 0)
 		r = mark_lost_contents(m);
 	for (size_t i = 0; !r && i < sizeof(settings); i++)

@@ -66,6 +66,7 @@ int boot_note_repaired(struct meta *m)
 	int r = store_repair_doubt_maps(&view, &b);
 
 	store_repair_put_exact(&b, false);
+	batch_del_key(&b, KEY_REPAIR_DROPPED_NOTHING);
 	if (!r)
 		r = meta_commit(m, &b, false);
 	return r < 0 ? r : save(m, repaired);

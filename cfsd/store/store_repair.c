@@ -321,6 +321,8 @@ static int make_plan(const char *meta_dir, bool is_ordered, struct batch *ret_ba
 		m->ops->close(m);
 	} else if (r == -EIO || r == -EBADMSG) {
 		r = 1;
+		if (ldb_lacks_only_manifest(meta_dir))
+			batch_put_key(&p.txn.meta, KEY_REPAIR_DROPPED_NOTHING, "", 0);
 	}
 	store_repair_put_exact(&p.txn.meta, p.is_exact);
 	*ret_batch = p.txn.meta;
@@ -361,6 +363,10 @@ int store_repair_disk(const char *dir)
 		r = meta_leveldb_open(meta_dir, &m);
 	if (r)
 		return r;
+	/* An earlier repair, from which the replica has not recovered yet, may have dropped keys.
+	 */
+	if (boot_note_load(m) == BOOT_NOTE_REPAIRED)
+		batch_del_key(&plan, KEY_REPAIR_DROPPED_NOTHING);
 	r = copy_state_note_repaired(m);
 	if (!r)
 		r = meta_commit(m, &plan, false);

@@ -23,6 +23,9 @@
 /* Exists for the same time. The value is the key of an entry that may have been removed. */
 #define KEY_REPAIR_OLD_NAME(number) KEY_LOCAL('N', number)
 
+/* The last repair could read every log and table. Only the manifest could prove that to be all. */
+#define KEY_REPAIR_DROPPED_NOTHING KEY_LOCAL('K', 0)
+
 /* After a repair: no row or head of this file is missing or outdated. Inode 0 stands for all. */
 #define KEY_REPAIR_WHOLE_MAP(ino) KEY_LOCAL('O', ino)
 

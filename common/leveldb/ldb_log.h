@@ -51,6 +51,8 @@ int ldb_sync_names(const char *dir, uint64_t *known);
  * the gap that a power loss has left, and the intent log's replay then skips the missing ones.
  */
 void ldb_cut_at_power_loss(const char *dir, uint64_t boot);
+/* Is the manifest damaged, while every log and table that exists is intact? Reads them all. */
+bool ldb_lacks_only_manifest(const char *dir);
 /*
  * LevelDB's repair reads the logs without checking their checksums. This marks each record that
  * fails its checksum so that the repair leaves it out, and logs where it is. 0 or -errno.

@@ -22,6 +22,7 @@
 #include "common/file.h"
 #include "common/leveldb/ldb_log.h"
 #include "common/leveldb/ldb_synced.h"
+#include "common/leveldb/ldb_table.h"
 #include "common/log.h"
 
 enum { BATCH_HEADER = 12, OP_DELETE = 0 };
@@ -427,6 +428,69 @@ void ldb_cut_at_power_loss(const char *dir, uint64_t boot)
 	if (find_logs(dir, 0, &logs) == 0)
 		mend_logs(dir, j, &logs);
 	free(logs.numbers);
+}
+
+static bool has_whole_manifest(const char *dir)
+{
+	_cleanup_free_ char *name = NULL, *buf = NULL;
+	struct ldb_reader reader;
+	struct ldb_record rec;
+	size_t len, end = 0;
+
+	if (file_load(dir, "CURRENT", 64, &name, &len) < 0 || !is_manifest_line(name, len))
+		return false;
+	name[len - 1] = 0;
+	if (file_load(dir, name, FILE_BYTES_MAX, &buf, &len) < 0)
+		return false;
+	ldb_reader_init(&reader, buf, len);
+	while (ldb_reader_next(&reader, &rec) == LDB_RECORD)
+		end = reader.pos;
+	ldb_reader_release(&reader);
+	return len && end == len;
+}
+
+/* A gap that a power loss explains does not count, because the logs will end there. */
+static bool has_whole_logs(const char *dir)
+{
+	struct judge j = { .synced = LDB_SYNCED_MARKED, .durable = ldb_synced_read(dir) };
+	struct logs logs = { 0 };
+	int r = ldb_boot(&j.boot);
+
+	if (!r)
+		r = find_logs(dir, 0, &logs);
+	if (!r)
+		r = logs.nr ? check_synced_length(dir, logs.numbers[0], j.durable) : -ENOENT;
+	for (size_t i = 0; !r && i < logs.nr; i++)
+		r = see_log(&j, dir, logs.numbers[i]);
+	free(logs.numbers);
+	return !r && !(j.gap && is_damage(&j));
+}
+
+static bool has_whole_tables(const char *dir)
+{
+	_cleanup_dir_ DIR *d = file_open_dir(dir);
+	const struct dirent *e;
+	int r;
+
+	if (!d)
+		return false;
+	while ((r = file_next_entry(d, &e)) > 0) {
+		const char *suffix = strrchr(e->d_name, '.');
+		_cleanup_free_ char *buf = NULL;
+		size_t len;
+
+		if (!suffix || strcmp(suffix, ".ldb") != 0)
+			continue;
+		if (file_load(dir, e->d_name, FILE_BYTES_MAX, &buf, &len) < 0 ||
+		    !ldb_table_is_intact(buf, len))
+			return false;
+	}
+	return !r;
+}
+
+bool ldb_lacks_only_manifest(const char *dir)
+{
+	return !has_whole_manifest(dir) && has_whole_logs(dir) && has_whole_tables(dir);
 }
 
 static int void_in_log(const char *dir, uint64_t number)

@@ -301,3 +301,63 @@ Test(refill, a_removed_file_does_not_take_the_place_of_a_lost_one)
 	refill();
 	cr_assert_eq(look_up("file"), 0);
 }
+
+/* Our replica renames "file", loses the files that match PATTERNS, and is repaired. */
+static int look_up_old_name(const char *patterns, uint64_t their_lsn)
+{
+	struct inode root = {
+		.ino = INODE_ROOT, .mode = S_IFDIR, .nlink = 2, .size = 1, .change = 1
+	};
+	const struct refill_source source = { .view = meta_view(theirs),
+					      .pos = { 1, their_lsn },
+					      .quality = KEYS_MIXED,
+					      .may_replace = true,
+					      .is_current = is_never_current };
+	char path[256], pattern[300];
+	struct txn t = { 0 };
+	struct fs_view view;
+	struct tmpdir dir;
+	struct meta *m;
+	glob_t files;
+	int r;
+
+	tmpdir_make(&dir);
+	snprintf(path, sizeof(path), "%s/meta", dir.path);
+	put_file(theirs, 1, "abc");
+	put_file_in_table(path, 1, "abc");
+	cr_assert_eq(meta_leveldb_open(path, &m), 0);
+	put_file(m, 2, "abc");
+	inode_save(&t, &root);
+	batch_del_key(&t.meta, KEY_DENTRY(INODE_ROOT, "file"));
+	dentry_save(&t, INODE_ROOT, "renamed", INO, S_IFREG);
+	store_keys_put_position(&t.meta, (struct wire_logpos){ 1, 2 });
+	cr_assert_eq(meta_commit(m, &t.meta, true), 0);
+	txn_release(&t);
+	m->ops->close(m);
+
+	snprintf(pattern, sizeof(pattern), "%s/%s", path, patterns);
+	cr_assert_eq(glob(pattern, GLOB_BRACE, NULL, &files), 0);
+	for (size_t i = 0; i < files.gl_pathc; i++)
+		cr_assert_eq(truncate(files.gl_pathv[i], 10), 0);
+	globfree(&files);
+	cr_assert_eq(store_repair_disk(dir.path), 0);
+	cr_assert_eq(meta_leveldb_open(path, &m), 0);
+	cr_assert_eq(refill_from(m, &source), 0);
+	view = meta_view(m);
+	cr_assert_eq(dentry_load(&view, INODE_ROOT, "renamed", &(struct dentry){ 0 }), 0);
+	r = dentry_load(&view, INODE_ROOT, "file", &(struct dentry){ 0 });
+	m->ops->close(m);
+	tmpdir_remove(&dir);
+	return r;
+}
+
+Test(refill, a_lost_manifest_brings_no_old_name_back)
+{
+	cr_assert_eq(look_up_old_name("MANIFEST-*", 1), -ENOENT);
+}
+
+Test(refill, both_names_stay_if_either_may_be_the_later_one)
+{
+	cr_assert_eq(look_up_old_name("{MANIFEST-*,*.ldb}", 1), 0);
+	cr_assert_eq(look_up_old_name("MANIFEST-*", 3), 0);
+}

@@ -2,12 +2,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
 # The state directories and checkpoints of earlier releases (tests/fixtures) open whole, also at
-# the newest level. Their data has checksums, or gets them from a scrub.
+# the newest level. Their data has checksums, or gets them from a scrub, and spreads in place.
 #
 #   fixtures.sh [FIXTURE...]     default: all
 . "$(dirname "$0")/../lib/functions.sh"
 . "$CFS_SRCDIR/tests/lib/damage.sh"
 . "$CFS_SRCDIR/tests/lib/releases.sh"
+. "$CFS_SRCDIR/tests/lib/spreading.sh"
 requires_lab
 requires_program python3
 requires_program xz
@@ -124,6 +125,25 @@ check_raise()
 	on node2 "$fixtures/manifest.py" files | diff <(echo "$before") - || fail "the raise has changed files"
 }
 
+# Too little of these files lies beyond the first MiB to fill an object. So new bytes go behind each
+# old range, and share its object.
+check_spreading()
+{
+	local before path
+	on node1 sh -ec 'cd /cluster; head -c 300k /dev/urandom >>size-1100000
+		for kib in 5128 9224; do
+			dd if=/dev/urandom of=holes bs=300k count=1 seek=${kib}k oflag=seek_bytes conv=notrunc status=none
+		done; sync size-1100000 holes'
+	before=$(on node1 "$fixtures/manifest.py" files)
+	start_spreading node1 root
+	for path in /cluster/{size-1100000,holes}; do
+		await_spread "$path" "${nodes[@]}"
+		on node3 dd if="$path" iflag=nocache count=0 status=none
+	done
+	on node3 "$fixtures/manifest.py" files | diff <(echo "$before") - || fail "spreading has changed files"
+	on node1 cfs quota check >/dev/null || fail "spreading has changed the usage"
+}
+
 ! is_short || (($#)) || set -- 7b423747-level8
 (($#)) || set -- 85d9a03 19acdda 7b423747-level7 7b423747-level8
 for release; do
@@ -154,5 +174,7 @@ for release; do
 	must_be "a changed file" "$(on node2 cat /cluster/a/new)" more
 	step "$release: the newest level"
 	check_raise
+	step "$release: spreading"
+	check_spreading
 	lab down
 done

@@ -5,13 +5,16 @@
 # upgraded again. Then `cfs upgrade` raises its level. All the while programs write, keep files open
 # and hold locks, some of them away from their home nodes. Each keeps a journal of its acknowledged
 # writes outside the cluster. No write may be lost, and no program may see an error.
+# At the end a large file of the old release spreads in place.
 #
 # From 0.2.0 on, servers with a TCP socket, a Unix socket and local files take part. The old release
 # moves them, and the new one moves them again. It also restarts the old release's checkpoints.
 #
 #   rolling-upgrade.sh [COMMIT LEVEL]     default: 19acdda 7
 . "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/damage.sh"
 . "$CFS_SRCDIR/tests/lib/releases.sh"
+. "$CFS_SRCDIR/tests/lib/spreading.sh"
 requires_lab
 requires_program python3
 printf '6.9\n%s\n' "$(uname -r)" | sort -VC || skip "needs Linux 6.9, to replace a mount's daemon"
@@ -266,6 +269,8 @@ on node1 cfs fs create third --at /cluster/node3 --server node1 >/dev/null
 on node1 cfs fs set third ack=copies >/dev/null
 on node1 cfs quota set --cluster --user 2001 100G >/dev/null
 eventually 60 "all replicas are in sync" is_healthy node1
+head -c 10000000 /dev/urandom >"$out/large"
+on node1 cp "$out/large" /cluster/large
 mkdir "$out/meet"
 for node in "${nodes[@]}"; do
 	start_diary "$node"
@@ -344,6 +349,11 @@ if moves_sockets; then
 	restart_job saved-at-home node1
 	restart_job saved-away node2
 fi
+
+step "the large file of the old release spreads"
+start_spreading node1 root
+await_spread /cluster/large "${nodes[@]}"
+for node in "${nodes[@]}"; do must_read_as "$node" /cluster/large "$out/large"; done
 
 step "every acknowledged write is there"
 all_go_on

@@ -1,0 +1,32 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+# shellcheck shell=bash
+#
+# For the tests that turn spreading on for files that exist. Source it after damage.sh.
+
+start_spreading() { on "$1" cfs fs set "$2" spread-after=1s spread=on >/dev/null; } # NODE FILESYSTEM
+
+spread_bytes() # NODE FILESYSTEM
+{
+	on "$1" cfs fs show "$2" --json |
+		python3 -c 'import json, sys; print(json.load(sys.stdin).get("spreading", {}).get("bytes", 0))'
+}
+
+# True if the replica on NODE has only the file's first MiB left. A partial last block stays, as zeros.
+has_spread() # NODE BACKING-FILE
+{
+	on "$1" python3 -c 'import sys
+sys.exit(bool(open(sys.argv[1], "rb").read()[1 << 20:].strip(b"\0")))' "$2"
+}
+
+# The file must have a replica on each NODE, and the first of them a mount.
+await_spread() # PATH NODE...
+{
+	local node file
+	file=$(backing_file "$2" "$1")
+	for node in "${@:2}"; do eventually 30 "$1 has left the replica on $node" has_spread "$node" "$file"; done
+}
+
+must_read_as() # NODE PATH ORIGINAL
+{
+	on "$1" dd if="$2" iflag=direct bs=1M status=none | cmp - "$3" || fail "$2 has changed, read on $1"
+}

@@ -43,7 +43,8 @@ try_start() # NODE...
 	for n in "${pids[@]}"; do wait "$n" || step "a node has not started"; done
 }
 
-# An expression of Python over s, the status, and f, the filesystem under test.
+# An expression of Python over s, the status, f, the filesystem under test, and `everything` that
+# has replicas.
 fs_says()
 {
 	local n json
@@ -53,6 +54,7 @@ fs_says()
 		python3 -c "import json, sys
 s = json.load(sys.stdin)
 f = [f for f in s['filesystems'] if f['name'] == '$FS'][0]
+everything = s['filesystems'] + s.get('data_volumes', [])
 print($1)" <<<"$json"
 		return
 	done
@@ -69,7 +71,7 @@ hope() # SECONDS WHAT COMMAND...: as `eventually`, but goes on without success
 
 # ---- setting a case up ----
 
-is_in_sync() { [[ $(fs_says "all(g['server'] and sorted(g['in_sync']) == sorted(g['members']) for g in s['filesystems']) and len(f['in_sync']) >= $replicas") == True ]]; }
+is_in_sync() { [[ $(fs_says "all(g['server'] and sorted(g['in_sync']) == sorted(g['members']) for g in everything) and len(f['in_sync']) >= $replicas") == True ]]; }
 
 start_cluster()
 {
@@ -105,12 +107,37 @@ cast_roles()
 	step "replicas: ${members[*]}; primary: $primary; the fault hits ${victims[*]} $timing the event"
 }
 
+# The primary moves the first large files into objects, and the mount puts the later ones there.
+spread_files()
+{
+	files write-large 1
+	start_spreading "$client" "$FS"
+	eventually 30 "a large file spreads" has_spread "$primary" "$(backing_file "$client" "$TOP/files/cold-large-1")"
+	eventually 60 "all replicas are in sync" is_in_sync
+	files write-large 2
+	step "$(spread_bytes "$client" "$FS") bytes are in objects"
+	is_last_replica || ((RANDOM % 2)) || aim_at_data_volume
+}
+
+# Another replica of the volume stays in sync, so this excuses no loss.
+aim_at_data_volume()
+{
+	local objects
+	mapfile -t objects < <(on "$victim" find /var/lib/cfs/fs -ignore_readdir_race -path '*/fs/1?????????/data/*' \
+		! -name '000000000000000[01]' -size +300k | sort)
+	[[ ${#objects[@]} -gt 0 ]] || return 0
+	pick cold_backing_file "${objects[@]}"
+	replica=${cold_backing_file%/data/*}
+	step "the fault aims at the data volume in $replica"
+}
+
 # The first files go into a table, the next into LevelDB's log, and the last into the intent log.
 write_files()
 {
 	lab start "$client"
 	files write 1
 	cold_backing_file=$(backing_file "$client" "$TOP/files/$COLD_FILE")
+	[[ -z $spreads ]] || spread_files
 	on "$client" python3 -c 'import os, sys
 fd = os.open(sys.argv[1], os.O_RDONLY)
 for i in range(24): os.setxattr(fd, "user.pad", os.urandom(60000)); os.fsync(fd)' "$TOP"
@@ -147,7 +174,7 @@ may_report_loss() { is_last_replica && [[ $fault == @(flip-@(table|log|manifest|
 
 # systemd would restart a cfsd that has ended.
 keep_running() { local n; for n in "${nodes[@]}"; do is_up "$n" || try_start "$n"; done; }
-is_served() { keep_running; [[ $(fs_says "all(g['server'] for g in s['filesystems'])") == True ]]; }
+is_served() { keep_running; [[ $(fs_says "all(g['server'] for g in everything)") == True ]]; }
 has_recovered() { keep_running; is_in_sync; }
 is_healthy() { on "$client" cfs status --check >"$dir/status" 2>&1; }
 has_loss() { [[ $(fs_says "bool(f.get('loss'))") == True ]]; }
@@ -188,7 +215,7 @@ judge_no_loss()
 	fi
 	eventually 10 "the status is healthy" is_healthy
 	[[ $fault != none ]] || must_be "the number of repairs without any damage" \
-		"$(fs_says "sum(r['blocks_repaired'] for r in f['replicas'])")" 0
+		"$(fs_says "sum(r['blocks_repaired'] for g in everything for r in g['replicas'])")" 0
 	# The scrub may have had a replica replaced.
 	read_back
 	((lost == 0)) || judge_loss
@@ -267,6 +294,8 @@ list_cases() # DISK...
 is_wanted() # CASE
 {
 	local pattern
+	# Older levels cannot spread.
+	[[ -z $spreads || $1 != */upgrade/* ]] || return 1
 	for pattern in "${pairs[@]:-*}"; do
 		# shellcheck disable=SC2053
 		[[ $1 != $pattern && $1 != $pattern/[123] ]] || return 0
@@ -295,7 +324,7 @@ crossed_main()
 		(set -e; run_case "$name" "$disk")
 		case $? in
 		0) rm -r "$dir" ;;
-		*) failed+=("--pair $name --disk $disk --seed $seed") ;;
+		*) failed+=("--pair $name --disk $disk --seed $seed${spreads:+ --spread}") ;;
 		esac
 		set -e
 		[[ -z ${CFS_KEEP_FAILED:-} || ${#failed[@]} == 0 ]] || break

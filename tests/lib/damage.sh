@@ -44,9 +44,10 @@ scrub_is_clean() # NODE [FILESYSTEM...]
 	local json verdict
 	json=$(on "$1" cfs scrub --json --rate 1G "${@:2}") && return
 	verdict=$(python3 -c 'import json, sys
+report = json.loads(sys.stdin.read() or "{}")
 print(any(f["scrub"] and (r := f["scrub"]["last"]) and r["complete"] and not f["error"] and
 	r["blocks_lost"] + r["blocks_in_conflict"] + r["blocks_unrepaired"] + r["metadata_differences"]
-	for f in json.loads(sys.stdin.read() or "{}").get("filesystems", [])))' <<<"$json")
+	for f in report.get("filesystems", []) + report.get("data_volumes", [])))' <<<"$json")
 	[[ $verdict == False ]] || fail "a scrub has left damage: $json"
 	return 1
 }

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """A program that works on the cluster's files and keeps a diary of it elsewhere, to be held against the files later.
 
-    diary.py work DIRECTORY DIARY [--lost | --died] [--seed N] [--limit SECONDS] [--meet FOLDER]
+    diary.py work DIRECTORY DIARY [--lost | --died] [--seed N] [--limit SECONDS] [--meet FOLDER] [--large]
     diary.py verify DIRECTORY DIARY [--lost | --died]
 
 `work` first verifies what an earlier one left, then goes on from there until SIGTERM.  Each change is written down before it is
@@ -14,6 +14,7 @@ after the death of the program's node: everything as of one moment that is not b
 FOLDER is outside the cluster, too: there the workers of all nodes tell each other what must be seen by now, and what they have seen.
 While NAME.away is in it, the node of that worker may be fenced.  If it stands still for a second then, its calls may fail, and it is
 held to the rule of --died.  NAME.back says that this is over, and the worker removes both when it has seen so.
+With --large, some files are large enough to spread.
 Exit status: 0 good, 1 what is there contradicts the diary, or a call failed or took longer than --limit.
 """
 import argparse
@@ -33,6 +34,9 @@ PAGE = 4096
 MAX_PAGES = 24
 FOLDERS = ("a", "b")
 PATHS = [f"{folder}/{n}" for folder in FOLDERS for n in range(8)]
+LARGE_PATHS = [f"{folder}/large{n}" for folder in FOLDERS for n in range(2)]
+LARGE_PAGES = 1280
+LARGE_SHARE = 0.02    # of the changes: so few that data also rests long enough for the primary to move it
 # Others read the first all the time.  The second is in a folder that the mount owns, and whoever reads it ends that: so they do it seldom.
 BOARDS = ("told", "a/told")
 LISTENS_PER_PEEK = 1000
@@ -302,6 +306,7 @@ def check_pages(directory, path, file, size, states):
 class Worker:
     def __init__(self, args):
         self.dir, self.limit, self.meet = args.directory, args.limit, args.meet
+        self.has_large = args.large
         self.diary = Diary(args.diary)
         self.random = random.Random(args.seed)
         self.me = os.path.basename(self.dir)
@@ -364,8 +369,31 @@ class Worker:
 
     # ---- the work ----
 
+    def choose_large(self):
+        path = self.random.choice(LARGE_PATHS)
+        if path not in self.state.names:
+            return ["create", path, self.new_version()]
+        kind = self.random.choices(("write", "truncate", "fsync", "unlink"), (40, 3, 3, 1))[0]
+        page = self.random.randrange(LARGE_PAGES)
+        if kind == "write":
+            return [kind, path, page, self.random.choice((1, 20, 70, 128)), self.new_version()]
+        return [kind, path, page] if kind == "truncate" else [kind, path]
+
+    def read_large(self):
+        """While the node may be fenced, only recover() can judge what is left."""
+        path = self.random.choice(LARGE_PATHS)
+        if path not in self.state.names:
+            return
+        with opened(f"{self.dir}/{path}") as fd:
+            os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
+        found, wanted = read_pages(f"{self.dir}/{path}"), self.state.files[self.state.names[path]]
+        if found != wanted and not self.is_away(self.me):
+            raise Contradiction(f"{path}, by page: {differences(dict(enumerate(found)), dict(enumerate(wanted)))}")
+
     def choose(self):
-        there = sorted(self.state.names)
+        if self.has_large and self.random.random() < LARGE_SHARE:
+            return self.choose_large()
+        there = sorted(self.state.names.keys() - LARGE_PATHS)
         free = [p for p in PATHS if p not in self.state.names]
         kind = self.random.choices(("create", "write", "truncate", "rename", "link", "unlink", "fsync"), (16, 32, 4, 12, 4, 8, 1))[0]
         if free and (not there or kind == "create"):
@@ -498,6 +526,8 @@ class Worker:
         is_back = self.meet and os.path.exists(f"{self.meet}/{self.me}.back")
         if is_back or self.calls == OPS_PER_SYNC - 1:
             what = self.sync
+        elif self.has_large and self.calls == OPS_PER_SYNC // 2:
+            what = self.read_large
         elif self.meet:
             what = self.random.choices((self.change, self.tell, self.listen, self.count, self.look_at_owner), (100, 4, 4, 1, 4))[0]
         else:
@@ -540,6 +570,7 @@ def main():
     parser.add_argument("--seed", type=int)
     parser.add_argument("--limit", type=float, default=60)
     parser.add_argument("--meet")
+    parser.add_argument("--large", action="store_true")
     args = parser.parse_args()
     name = os.path.basename(args.directory)
     try:

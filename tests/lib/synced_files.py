@@ -4,6 +4,7 @@
 synced_files.py COMMAND DIRECTORY JOURNAL [ARGUMENT]
 
 write SEED        creates files of all sizes, named cold-* and hot-*
+write-large SEED  creates two files that can spread; `work` then also writes in bulk
 append COUNT      appends to that many hot files
 overwrite COUNT   overwrites a part of that many hot files
 work STOP         creates files and changes hot ones until the file STOP exists; calls may fail
@@ -26,6 +27,7 @@ import time
 
 BLOCK = 4096
 SIZES = [1, 700, 3000, BLOCK, 9000, 70000, 300000]
+LARGE, BULK = 2500000, 300000
 
 
 @dataclasses.dataclass
@@ -102,12 +104,21 @@ def create(files: Files, seed: str) -> None:
         files.write(f"cold-{seed}-small{i}", 0, 2000)
 
 
+def change_large(files: Files, rng: random.Random) -> None:
+    names = [name for name, writes in files.history.items()
+             if name.startswith("hot-large") and writes[-1].is_synced]
+    if names:
+        files.write(rng.choice(names), rng.randrange(LARGE), rng.choice([300, BULK]))
+
+
 def work(files: Files, stop: str) -> None:
     rng = random.Random(files.nr_writes)
     files.note("work")
     while not os.path.exists(stop):
         try:
             files.change(rng.choice(["create", "append", "overwrite"]), rng)
+            if files.nr_writes % 4 == 0:
+                change_large(files, rng)
             time.sleep(0.1)
         except OSError as e:
             files.note("failed", e.strerror)
@@ -175,6 +186,9 @@ def main(command: str, directory: str, journal: str, argument: str = "") -> int:
         return verify(files, argument)
     if command == "write":
         create(files, argument)
+    elif command == "write-large":
+        for kind in "cold", "hot":
+            files.write(f"{kind}-large-{argument}", 0, LARGE)
     elif command == "work":
         work(files, argument)
     else:

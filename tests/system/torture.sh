@@ -6,6 +6,8 @@
 #   torture.sh [--minutes M] [--seed S] [--nodes N] [--filesystems F] [--ack copies] [--disk ext4|xfs] [--fault NAME]...
 #   torture.sh --crossed [--minutes M] [--seed S] [--disk ext4|xfs] [--pair FAULT/EVENT[/REPLICAS]]...
 #
+# With --spread, or CFS_LAB_SPREAD=1, the filesystems of either form spread, and have large files too.
+#
 # The second form crosses disk faults with events, one pair at a time (tests/lib/crossed.sh).  The rest is about the first.
 #
 # By default: half a minute, 3 nodes, 3 filesystems, all faults. Each filesystem has a program, and they are dealt out to the nodes; all
@@ -17,8 +19,12 @@
 # there is no exception.  The seed decides which faults come when; what they meet depends on the machine.
 . "$(dirname "$0")/../lib/functions.sh"
 . "$CFS_SRCDIR/tests/lib/damage.sh"
+. "$CFS_SRCDIR/tests/lib/spreading.sh"
 
 minutes='' seed=$RANDOM count=3 trees=3 ack=node faults=() disks=() pairs=() crossed=''
+spreads=''
+[[ ${CFS_LAB_SPREAD:-} != 1 ]] || spreads=yes
+unset CFS_LAB_SPREAD
 while [[ $# -gt 0 ]]; do
 	case $1 in
 	--minutes) minutes=$2 ;;
@@ -30,6 +36,7 @@ while [[ $# -gt 0 ]]; do
 	--disk) disks+=("$2") ;;
 	--pair) pairs+=("$2") crossed=yes ;;
 	--crossed) crossed=yes; shift; continue ;;
+	--spread) spreads=yes; shift; continue ;;
 	*) echo "torture.sh: $1 is unknown" >&2; exit 2 ;;
 	esac
 	shift 2
@@ -61,6 +68,7 @@ programs=("${nodes[@]}") letters=({a..z})
 for ((i = count; i < trees; i++)); do programs+=("${nodes[i % count]}${letters[i / count]}"); done
 programs_on() { printf '%s\n' "${programs[@]}" | grep -x "$1[a-z]\?"; }	# NODE
 flipped=0
+COLD_BYTES=6000000
 declare -A workers=() met=()
 RANDOM=$seed
 
@@ -98,6 +106,7 @@ ask_any() { local n; for n in "${nodes[@]}"; do ON_LIMIT=60 says "$n" "$1" 2>/de
 server() { ask_any "[f['server'] for f in s['filesystems'] if f['name'] == '$1'][0]"; }	# FILESYSTEM
 leader() { ask_any "s['leader']"; }
 in_sync() { [[ $(ask_any '{len(f[k]) for f in s["filesystems"] for k in ("in_sync", "members")}') == "{$copies}" ]]; }
+volumes_in_sync() { [[ $(ask_any 'all(v["server"] and len(v["in_sync"]) == len(v["members"]) for v in s["data_volumes"])') == True ]]; }
 order() { eventually 120 "cfs $*" on node1 cfs "$@" >/dev/null; }
 
 # What the last drain or change of copies has asked for is taken back.
@@ -107,7 +116,12 @@ undo_placing()
 	[[ -z $changed ]] || order fs set "$changed" "copies=$copies" --no-wait
 	drained='' changed=''
 }
-all_in_sync() { undo_placing; eventually 120 "all copies are in sync" in_sync; }
+all_in_sync()
+{
+	undo_placing
+	eventually 120 "all copies are in sync" in_sync
+	[[ -z $spreads ]] || eventually 120 "all data volumes are in sync" volumes_in_sync
+}
 
 # Failovers gather the filesystems on few nodes: each gets a server of its own again, or they are balanced.
 spread()
@@ -131,7 +145,7 @@ spread()
 start_worker() # PROGRAM [--lost | --died]
 {
 	"$CFS_SRCDIR/tests/lab" exec "${1%[a-z]}" -- "$diary" work "/cluster/$1" "$out/$1.diary" --meet "$out/meet" --seed "$RANDOM" --limit 600 "${@:2}" \
-		>>"$out/$1.out" 2>>"$out/$1.err" </dev/null &
+		${spreads:+--large} >>"$out/$1.out" 2>>"$out/$1.err" </dev/null &
 	workers[$1]=$!
 }
 
@@ -458,6 +472,28 @@ check_diaries()
 	done
 }
 
+# Each program's directory gets a file that never changes, so its objects meet all faults.
+write_cold_files()
+{
+	local n
+	head -c "$COLD_BYTES" /dev/urandom >"$out/cold"
+	for n in "${programs[@]}"; do
+		on node1 mkdir -p "/cluster/$n"
+		on node1 dd if="$out/cold" of="/cluster/$n/cold" bs=1M conv=fsync status=none
+	done
+}
+
+has_objects() { (($(spread_bytes node1 "$1") >= COLD_BYTES - (1 << 20))); }	# FILESYSTEM
+check_objects()
+{
+	local n
+	for n in "${filesystems[@]}"; do
+		eventually 60 "$n has objects" has_objects "$n"
+		step "$n has $(spread_bytes node1 "$n") bytes in objects"
+	done
+	for n in "${programs[@]}"; do must_read_as "${n%[a-z]}" "/cluster/$n/cold" "$out/cold"; done
+}
+
 main()
 {
 	local end all n fault level=()
@@ -467,7 +503,7 @@ main()
 	# Half of the seeds encrypt on threads, whatever the number of processors.
 	export CFS_LAB_CFSD_OPTION=--tls-threads=$((seed & 2))
 	# An even seed runs at the oldest level, and so without the intent log.
-	((seed % 2)) || level=(--level 7)
+	((seed % 2)) || [[ -n $spreads ]] || level=(--level 7)
 	lab up "$count" --disk "${disks[0]:-ext4}:512m" "${level[@]}"
 	eventually 60 "all copies are in sync" in_sync
 	for n in "${programs[@]:1:trees - 1}"; do
@@ -476,6 +512,11 @@ main()
 	done
 	eventually 60 "all copies are in sync" in_sync
 	for n in "${filesystems[@]}"; do on node1 cfs fs set "$n" "ack=$ack" >/dev/null; done
+	if [[ -n $spreads ]]; then
+		write_cold_files
+		for n in "${filesystems[@]}"; do start_spreading node1 "$n"; done
+		check_objects
+	fi
 	for n in "${programs[@]}"; do on "${n%[a-z]}" mkdir -p "/cluster/$n"; start_worker "$n"; done
 	for n in "${nodes[@]}"; do
 		eventually 60 "the program on $n has begun" test -e "$out/meet/$n.1"
@@ -497,6 +538,7 @@ main()
 	time_bound "longest call, in ms" "$(awk '$8 > most { most = $8 } END { print most + 0 }' "$out"/*.out)" 60000
 	check_counter
 	check_diaries
+	[[ -z $spreads ]] || check_objects
 	scrub_all
 	[[ $ack == node ]] || must_be "the share of what was owned" "$(owned_share)" 0
 }

@@ -162,7 +162,6 @@ static const char *enter(struct disks *ds, uint32_t disk, const struct disk_entr
 	if (disks_set_entry(ds, disk, entry) < 0)
 		return UNSAVED;
 	ds->health[disk].space = space;
-	ds->health[disk].is_given_up = false;
 	disks_forget_failed_moves(ds);
 	r = atomic_exchange(&ds->is_managed, true) ? disk_watcher_start(ds, disk) :
 						     start_threads(ds);
@@ -264,9 +263,9 @@ const char *disk_admin_remove(struct disks *ds, bool gives_up, char dir[PATH_MAX
 		return "it is the node's last disk: add another one first, or run cfs drain";
 	entry = ds->table.disks[disk];
 	entry.is_retired = true;
+	entry.is_given_up |= gives_up;
 	if (disks_set_entry(ds, disk, &entry) < 0)
 		return UNSAVED;
-	ds->health[disk].is_given_up |= gives_up;
 	ds->move.is_cancelled |= ds->move.to == disk;
 	disks_forget_failed_moves(ds);
 	snprintf(dir, PATH_MAX, "%s", entry.dir);

@@ -72,7 +72,7 @@ static json_t *obstacle(const struct listing *l, const struct replica_place *p,
 	const struct disk_health *h = &l->ds->health[p->disk];
 
 	if (h->error && fs->nr_in_sync == 1 && fs->server == l->self)
-		return last_replica_obstacle(l->config, fs, h->is_given_up);
+		return last_replica_obstacle(l->config, fs, l->ds->table.disks[p->disk].is_given_up);
 	if (h->error == -ETIMEDOUT && !config_fs_in_sync(fs, l->self) && s->cut_off_ms)
 		return json_sprintf("it hangs, so %s cannot be closed: detach the disk, or reboot",
 				    fs->name);

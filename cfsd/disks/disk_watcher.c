@@ -39,7 +39,7 @@ static bool look(const struct watcher *w, bool writes)
 
 	if (h->watcher != w->number)
 		return false;
-	writes |= h->error != 0;
+	writes |= h->error || w->ds->table.disks[w->disk].is_given_up;
 	h->probe_ms = monotonic_ms();
 	pthread_mutex_unlock(&w->ds->lock);
 	r = probe(&w->entry, writes, &space);

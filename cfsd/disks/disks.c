@@ -134,7 +134,12 @@ void disks_set_error(struct disks *ds, uint32_t disk, int error)
 	if (!error != !h->error)
 		disks_forget_failed_moves(ds);
 	h->error = error;
-	h->is_given_up &= error != 0;
+	if (!error && ds->table.disks[disk].is_given_up) {
+		struct disk_entry entry = ds->table.disks[disk];
+
+		entry.is_given_up = false;
+		disks_set_entry(ds, disk, &entry); /* The next probe tries again. */
+	}
 	if (error && (ds->move.from == disk || ds->move.to == disk))
 		ds->move.is_cancelled = true;
 }
@@ -449,11 +454,19 @@ void disks_note_reported_lost(struct disks *ds, uint32_t fs)
 
 /* ---- a disk that hangs, or is given up ---- */
 
+/* The disk may have returned while cfsd was stopped, so the order waits for a failed probe. */
+static bool is_given_up(const struct disks *ds, uint32_t fs)
+{
+	const uint32_t disk = disk_table_disk_of(&ds->table, fs);
+
+	return ds->table.disks[disk].is_given_up && ds->health[disk].error;
+}
+
 bool disks_is_given_up(struct disks *ds, uint32_t fs)
 {
 	LOCK_SCOPE(&ds->lock);
 
-	return ds->health[disk_table_disk_of(&ds->table, fs)].is_given_up;
+	return is_given_up(ds, fs);
 }
 
 bool disks_cut_off(struct disks *ds, uint32_t fs, bool is_last)
@@ -462,7 +475,7 @@ bool disks_cut_off(struct disks *ds, uint32_t fs, bool is_last)
 	const struct disk_health *h = &ds->health[disk_table_disk_of(&ds->table, fs)];
 	struct replica_state *s = disks_state(ds, fs);
 
-	if (!s || (!h->is_given_up && (is_last || h->error != -ETIMEDOUT)))
+	if (!s || (!is_given_up(ds, fs) && (is_last || h->error != -ETIMEDOUT)))
 		return false;
 	ds->has_cut_off = s->was_reported_lost = true;
 	s->is_ready = false;

@@ -12,7 +12,6 @@
 struct disk_health {
 	struct statvfs space;
 	int error; /* not 0: the disk has failed */
-	bool is_given_up; /* by an administrator, until it works again */
 	uint64_t failed_ms;
 	uint64_t probe_ms; /* when the running probe began; 0: none runs */
 	uint64_t watcher; /* a thread with another number ends */

@@ -15,6 +15,7 @@
 #include "wire/text.h"
 
 enum { VERSION_OF_TABLE = 1, TABLE_MAX = 4 << 20, LABEL_MAX = 64 };
+enum { GIVEN_UP = 2 }; /* in the field RETIRED */
 
 /* Takes the word NAME and NR numbers off LINE, or nothing. */
 static bool take_fields(struct text *line, const char *name, uint64_t *numbers, size_t nr)
@@ -40,6 +41,7 @@ static int parse_disk(struct disk_table *t, const uint64_t n[3], struct text res
 		return -EBADMSG;
 	t->disks[n[0]].label = n[1];
 	t->disks[n[0]].is_retired = n[2];
+	t->disks[n[0]].is_given_up = n[2] == GIVEN_UP;
 	if (n[0] != DISK_OF_STATE)
 		snprintf(t->disks[n[0]].dir, DISK_DIR_MAX, "%.*s", (int)(rest.end - dir), dir);
 	return 0;
@@ -105,7 +107,8 @@ int disk_table_save(const struct disk_table *t)
 	for (unsigned i = 0; i < DISKS_MAX; i++)
 		if (*t->disks[i].dir)
 			text_printf(&w, "disk %u %" PRIu64 " %d %s\n", i, t->disks[i].label,
-				    t->disks[i].is_retired, i ? t->disks[i].dir : ".");
+				    t->disks[i].is_given_up ? GIVEN_UP : t->disks[i].is_retired,
+				    i ? t->disks[i].dir : ".");
 	for (size_t i = 0; i < t->nr_places; i++)
 		text_printf(&w, "replica %u %u %" PRIu64 " %" PRIu64 "\n", t->places[i].fs,
 			    t->places[i].disk, t->places[i].bytes, t->places[i].old_disks);

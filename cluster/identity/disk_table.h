@@ -22,6 +22,7 @@ enum { DISK_OF_STATE = 0, DISKS_MAX = 64, DISK_NONE = DISKS_MAX, DISK_DIR_MAX = 
 struct disk_entry {
 	uint64_t label; /* random, and also on the disk; 0 for the state directory */
 	bool is_retired; /* it is being emptied, or is the emptied state directory */
+	bool is_given_up; /* retired with --give-up, and has not worked since */
 	char dir[DISK_DIR_MAX]; /* "": the slot is free */
 };
 

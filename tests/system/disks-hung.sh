@@ -74,8 +74,12 @@ eventually 10 "the wait is explained" on node3 sh -c 'timeout 5 cfs fs set pair 
 must_fail "give-up" on node1 cfs disk remove /run/a
 has_in_sync pair node1 || fail "a stale replica took over without an order"
 
-step "the stale replica takes over, and the node stays"
+step "the stale replica takes over, even after a restart, and the node stays"
+stop_cfsd node2
 on node1 cfs disk remove --give-up --no-wait /run/a
+stop_cfsd node1
+lab start node1
+lab start node2
 eventually 120 "pair is in sync" has_in_sync pair "node1 node2"
 must_be "the large file" "$(on node1 cat /cluster/pair/large | cksum)" "$(on node3 cat /tmp/pair/large | cksum)"
 status_has "DATA LOSS: filesystem pair" || fail "$(on node3 cfs status)"

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/lib/learn.h"
+#include "cluster/config/times.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "wire/errors.h"
@@ -87,8 +88,8 @@ static int ask_config_once(const struct cli_node *n, uint32_t timeout_ms, const 
 /* A healthy cluster has no leader for a moment while the lead is passed on. */
 int cli_ask_config(const struct cli_node *n, uint32_t timeout_ms, const struct config **slot, uint32_t *ret_leader)
 {
-	enum { ELECTION_MS = 500, PAUSE_MS = 20 };
-	const uint64_t end = uv_hrtime() + ELECTION_MS * UINT64_C(1000000);
+	enum { PAUSE_MS = 20 };
+	const uint64_t end = uv_hrtime() + TIME_NEW_LEADER_MS * UINT64_C(1000000);
 	int r;
 
 	while (!(r = ask_config_once(n, timeout_ms, slot, ret_leader)) && uv_hrtime() < end)

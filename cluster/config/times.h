@@ -12,6 +12,7 @@ enum {
 	/* The voters. */
 	TIME_RAFT_HEARTBEAT_MS = 40,
 	TIME_RAFT_ELECTION_MS = 200,
+	TIME_NEW_LEADER_MS = 1000,     /* a command waits this long for a handover or an election, split votes included */
 	TIME_REPLACE_VOTER_MS = 30000, /* a voter dead this long is replaced when another node is there */
 
 	/* The leader and a server. */

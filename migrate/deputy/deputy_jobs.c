@@ -6,11 +6,13 @@
 #include <sys/random.h>
 
 #include "cluster/config/config_job.h"
+#include "cluster/config/times.h"
 #include "common/cleanup.h"
+#include "common/clock.h"
 #include "common/file.h"
 #include "wire/rpc/once.h"
 
-enum { ORDER_TIMEOUT_MS = 20000, STATUS_TIMEOUT_MS = 10000 };
+enum { ORDER_TIMEOUT_MS = 20000, STATUS_TIMEOUT_MS = 10000, PAUSE_MS = 20 };
 
 static int call_cfsd(const struct node_client *c, enum msg_type type, const void *req,
 		     uint32_t timeout_ms, void **ret_rep)
@@ -19,6 +21,23 @@ static int call_cfsd(const struct node_client *c, enum msg_type type, const void
 				       config_key_of(c->config, c->id.id), c->id.other_hosts };
 
 	return once_call(&own, 1, &c->self, c->tls, type, req, timeout_ms, ret_rep);
+}
+
+/* A healthy cluster has no leader during a handover or an election. */
+static int ask_status(const struct node_client *c, void **ret_rep)
+{
+	for (const uint64_t end_ms = monotonic_ms() + TIME_NEW_LEADER_MS;; uv_sleep(PAUSE_MS)) {
+		_cleanup_free_ void *rep = NULL;
+		const int r = call_cfsd(c, MSG_status, &(struct msg_status_req){},
+					STATUS_TIMEOUT_MS, &rep);
+
+		if (r)
+			return r;
+		if (((struct msg_status_rep *)rep)->quorum || monotonic_ms() >= end_ms) {
+			*ret_rep = TAKE_PTR(rep);
+			return 0;
+		}
+	}
 }
 
 /* In place of what the definition says about its user. */
@@ -110,9 +129,7 @@ int deputy_jobs(const struct node_client *client, const struct msg_job_start_req
 	const struct msg_status_rep *status;
 	int r = changes->len ? propose(client, caller, changes) : 0;
 
-	r = r	  ?:
-		    call_cfsd(client, MSG_status, &(struct msg_status_req){}, STATUS_TIMEOUT_MS,
-			      &reply);
+	r = r ?: ask_status(client, &reply);
 	if (r)
 		return r;
 	status = reply;

@@ -14,7 +14,9 @@ leads_no_longer() { [[ $(leader) != "$1" ]]; }
 lab up 3
 eventually 60 "three replicas are in sync" copies_in_sync node1 3
 for node in node1 node2 node3; do
-	on $node timeout 300 sh -c 'until [ -e /tmp/stop ]; do cfs snapshot list >/dev/null; done 2>/tmp/errors' &
+	for verb in snapshot job; do
+		on $node timeout 300 sh -c 'until [ -e /tmp/stop ]; do cfs "$0" list >/dev/null; done 2>>/tmp/errors' $verb &
+	done
 done
 for _ in 1 2 3; do
 	old=$(leader)

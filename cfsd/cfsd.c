@@ -12,6 +12,7 @@
 
 #include "cfsd/service/lanes.h"
 #include "cfsd/disk/disk_probe.h"
+#include "cfsd/disk/witness.h"
 #include "cfsd/disks/disks.h"
 #include "cfsd/store/copy_state.h"
 #include "cluster/member/cluster.h"
@@ -76,6 +77,16 @@ static const char *witness_path(const struct cfsd *d, uint32_t fs, char path[409
 		return NULL;
 	snprintf(path, 4096, "%s/%016" PRIx64 "-%u-%u", d->witness_dir, d->id.cluster_id, d->id.id, fs);
 	return path;
+}
+
+void cfsd_rescue_replica(struct cfsd *d, uint32_t fs)
+{
+	char path[4096];
+
+	if (!d->files || !lanes_fence(d->files, fs))
+		return;
+	witness_replace(witness_path(d, fs, path));
+	lanes_adopt(d->files, fs);
 }
 
 /* As disks_open_replica(). */

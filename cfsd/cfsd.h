@@ -50,6 +50,8 @@ struct cfsd {
 int cfsd_start(struct cfsd *d);
 /* Returns when cfsd_stop() has had its effect. */
 void cfsd_run(struct cfsd *d);
+/* If the thread of FS hangs on its disk, another takes over. The replica is cut off and out of sync. On the loop's thread. */
+void cfsd_rescue_replica(struct cfsd *d, uint32_t fs);
 /* Once, on the loop's thread. */
 void cfsd_stop(struct cfsd *d);
 

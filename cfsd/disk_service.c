@@ -49,6 +49,8 @@ static void cut_off_replicas(struct cfsd *d)
 			continue;
 		lost = disk_io_lost_position(d->disks, fs);
 		cluster_report_position(d->cluster, &lost);
+		if (!config_fs_in_sync(fs, d->id.id))
+			cfsd_rescue_replica(d, fs->id);
 	}
 }
 

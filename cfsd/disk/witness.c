@@ -2,6 +2,7 @@
 #include "cfsd/disk/witness.h"
 
 #include <stddef.h>
+#include <unistd.h>
 
 struct witness *witness_open(const char *path, const char *dir, uint64_t boot)
 {
@@ -26,6 +27,18 @@ void witness_close(struct witness *w)
 {
 	if (w)
 		witness_file_unmap(w);
+}
+
+void witness_replace(const char *path)
+{
+	struct witness *old = path ? witness_file_map(path) : NULL;
+	struct witness *w = old && !unlink(path) ? witness_file_map(path) : NULL;
+
+	if (w)
+		w->boot = old->boot;
+	witness_note_loss(w);
+	witness_close(w);
+	witness_close(old);
 }
 
 bool witness_saw_loss(const struct witness *w, uint64_t lsn)

@@ -14,6 +14,8 @@
 /* The witness of the replica in DIR. NULL: PATH is NULL, or cannot be used. */
 struct witness *witness_open(const char *path, const char *dir, uint64_t boot);
 void witness_close(struct witness *w);
+/* Puts a witness of a loss at PATH. Whoever has the old one open cannot change that. */
+void witness_replace(const char *path);
 
 /* Were writes lost since witness_begin()? LSN: the replica's position; UINT64_MAX: not known. */
 bool witness_saw_loss(const struct witness *w, uint64_t lsn);

@@ -309,6 +309,8 @@ static bool drop_old_copy(struct disks *ds, uint32_t fs, uint32_t disk)
 	struct replica_place place;
 	int r = entry.is_retired && !has_replicas(ds, disk) ? 0 : ds->health[disk].error;
 
+	if (disks_has_fence(ds, fs, disk))
+		return false;
 	if (*entry.dir && !ds->health[disk].error) {
 		pthread_mutex_unlock(&ds->lock);
 		r = delete_copy(&entry, fs);

@@ -72,10 +72,8 @@ static json_t *obstacle(const struct listing *l, const struct replica_place *p,
 	const struct disk_health *h = &l->ds->health[p->disk];
 
 	if (h->error && fs->nr_in_sync == 1 && fs->server == l->self)
-		return last_replica_obstacle(l->config, fs, l->ds->table.disks[p->disk].is_given_up);
-	if (h->error == -ETIMEDOUT && !config_fs_in_sync(fs, l->self) && s->cut_off_ms)
-		return json_sprintf("it hangs, so %s cannot be closed: detach the disk, or reboot",
-				    fs->name);
+		return last_replica_obstacle(l->config, fs,
+					     l->ds->table.disks[p->disk].is_given_up);
 	if (!config_fs_is_member(fs, l->self) || config_fs_is_leaving(l->config, fs, l->self))
 		return NULL;
 	if (s->move_error == -EEXIST)
@@ -112,6 +110,13 @@ static void add_replica(const struct listing *l, uint32_t disk, const struct rep
 			"see cfs status",
 			fs->name);
 	}
+	if (l->ds->health[disk].error == -ETIMEDOUT && l->ds->table.disks[disk].is_retired &&
+	    !why &&
+	    (p->disk == disk ? !config_fs_is_member(fs, l->self) :
+			       disks_has_fence(l->ds, p->fs, disk)))
+		why = json_sprintf("it hangs, so the old copy of %s cannot be closed: detach the "
+				   "disk, or reboot",
+				   fs->name);
 	if (why)
 		json_object_set_new(object, "obstacle", why);
 	if (m->fs == p->fs && m->from == disk)

@@ -198,7 +198,7 @@ static int look_for(struct disks *ds, uint32_t disk, uint32_t fs)
 	bool is_there;
 	int r;
 
-	if (!*entry.dir || ds->health[disk].error)
+	if (!*entry.dir || ds->health[disk].error || disks_has_fence(ds, fs, disk))
 		return -ENODEV;
 	pthread_mutex_unlock(&ds->lock);
 	disk_replica_dir(&entry, fs, dir);
@@ -263,9 +263,12 @@ static int find_or_choose(struct disks *ds, uint32_t fs)
 	int r = place.disk == DISK_NONE ? 0 : look_for(ds, place.disk, fs);
 	uint32_t found;
 
+	found = r ? DISK_NONE : search(ds, fs);
+	/* The thread may have hung in one of these looks. */
+	if (disks_own_fence(ds, fs))
+		return -ENODEV;
 	if (r)
 		return MIN(r, 0);
-	found = search(ds, fs);
 	place = place_or_none(ds, fs);
 	if (found == DISK_NONE && place.disk != DISK_NONE)
 		return 0;
@@ -283,6 +286,8 @@ int disks_open_replica(struct disks *ds, uint32_t fs, char ret_dir[PATH_MAX])
 	struct replica_state *s = disks_state(ds, fs);
 	int r;
 
+	if (disks_own_fence(ds, fs))
+		return -ENODEV;
 	if (ds->move.fs == fs && ds->move.step == DISK_MOVE_CLOSED && !ds->move.is_cancelled)
 		return -EBUSY;
 	ds->move.is_cancelled |= ds->move.fs == fs;
@@ -306,7 +311,8 @@ int disks_assign_replica(struct disks *ds, uint32_t fs)
 uint32_t disks_find_replica(struct disks *ds, uint32_t fs, char ret_dir[PATH_MAX])
 {
 	LOCK_SCOPE(&ds->lock);
-	const uint32_t disk = disk_table_disk_of(&ds->table, fs);
+	const struct disk_fence *fence = disks_own_fence(ds, fs);
+	const uint32_t disk = fence ? fence->disk : disk_table_disk_of(&ds->table, fs);
 
 	disk_replica_dir(&ds->table.disks[disk], fs, ret_dir);
 	return disk;
@@ -429,6 +435,8 @@ enum replica_order disks_poll_replica(struct disks *ds, uint32_t fs,
 	struct replica_place *p = disks_place(ds, fs);
 	const bool is_moving = ds->move.fs == fs && !ds->move.is_cancelled;
 
+	if (disks_own_fence(ds, fs))
+		return REPLICA_CUT_OFF;
 	if (!p || p->disk == DISK_NONE)
 		return REPLICA_USE;
 	if (disks_state(ds, fs)->cut_off_ms && !news->is_closed)
@@ -437,7 +445,7 @@ enum replica_order disks_poll_replica(struct disks *ds, uint32_t fs,
 	take_news(ds, p, news);
 	if (news->data)
 		news->data->changes = is_moving ? &ds->changes : NULL;
-	if (ds->health[p->disk].error)
+	if (ds->health[p->disk].error || disks_has_fence(ds, fs, p->disk))
 		return poll_failed(ds, p, news);
 	if (ds->move.fs != fs && news->is_replaceable &&
 	    monotonic_ms() >= disks_state(ds, fs)->behind_ms + BEHIND_MS)
@@ -489,5 +497,5 @@ bool disks_is_cut_off(struct disks *ds, uint32_t fs)
 		return false;
 	LOCK_SCOPE(&ds->lock);
 
-	return disks_state(ds, fs) && disks_state(ds, fs)->cut_off_ms;
+	return disks_own_fence(ds, fs) || (disks_state(ds, fs) && disks_state(ds, fs)->cut_off_ms);
 }

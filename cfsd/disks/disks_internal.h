@@ -49,6 +49,11 @@ struct disk_move {
 	uint64_t copied, total;
 };
 
+struct disk_fence {
+	uint32_t fs, disk;
+	pthread_t thread;
+};
+
 struct disks {
 	atomic_bool is_managed;
 	atomic_bool has_cut_off; /* a replica, ever */
@@ -63,6 +68,8 @@ struct disks {
 	struct replica_state *states; /* common/by_id.h */
 	size_t nr_states;
 	struct disk_move move;
+	struct disk_fence *fences;
+	size_t nr_fences;
 };
 
 int disks_start_thread(void *(*run)(void *arg), void *arg);
@@ -78,6 +85,10 @@ void disks_forget_failed_moves(struct disks *ds);
 void disks_set_error(struct disks *ds, uint32_t disk, int error);
 /* The disks of the set EXCLUDED take no replicas. */
 void disks_get_space(struct disks *ds, uint64_t excluded, struct disk_space ret_space[DISKS_MAX]);
+
+/* fence.c. The fence of the calling thread, or NULL. */
+struct disk_fence *disks_own_fence(struct disks *ds, uint32_t fs);
+bool disks_has_fence(const struct disks *ds, uint32_t fs, uint32_t disk);
 
 /* disk_watcher.c and disk_mover.c start their threads. */
 int disk_watcher_start(struct disks *ds, uint32_t disk);

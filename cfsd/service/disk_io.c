@@ -62,6 +62,17 @@ static void close_soon(struct volume *v, bool has_failed)
 	DL_APPEND(svc->closing, v);
 }
 
+bool disk_io_close_fenced(struct file_service *svc, uint32_t fs)
+{
+	struct volume *v = volume_find(svc, fs);
+
+	if (!v)
+		return !disk_io_is_closing(svc, fs);
+	v->close_by_ms = volume_now_ms(v); /* It has nothing to hand over. */
+	close_soon(v, true);
+	return false;
+}
+
 static bool is_ready(const struct volume *v, const struct config_fs *fs)
 {
 	return v && v->store && !v->store_broken && !v->distrust && !v->recovering && !v->resync &&

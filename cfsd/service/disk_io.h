@@ -13,6 +13,8 @@ enum disk_verdict {
 
 /* For a filesystem that this service takes, and of which this node is a member. */
 enum disk_verdict disk_io_poll(struct file_service *svc, const struct config_fs *fs);
+/* Closes a replica that another thread has taken over. True: it is closed. */
+bool disk_io_close_fenced(struct file_service *svc, uint32_t fs);
 /* Frees the closed volumes that no worker uses any more, or ALL. */
 void disk_io_finish(struct file_service *svc, bool all);
 bool disk_io_is_closing(const struct file_service *svc, uint32_t fs);

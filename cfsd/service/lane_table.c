@@ -26,14 +26,17 @@ struct lane *lane_table_get(struct lane_table *t, uint32_t fs, struct lane *firs
 	return e ? e->lane : first;
 }
 
-int lane_table_set(struct lane_table *t, uint32_t fs, struct lane *lane)
+int lane_table_move(struct lane_table *t, uint32_t fs, const struct lane *from, struct lane *to)
 {
 	LOCK_SCOPE(&t->lock);
-	struct lane_entry *e = BY_ID_ADD(t->entries, t->nr_entries, fs);
+	struct lane_entry *e = BY_ID_FIND(t->entries, t->nr_entries, fs);
 
+	if (e && e->lane != from)
+		return -ESTALE;
+	e = BY_ID_ADD(t->entries, t->nr_entries, fs);
 	if (!e)
 		return -ENOMEM;
-	e->lane = lane;
+	e->lane = to;
 	t->is_used = true;
 	return 0;
 }

@@ -22,7 +22,7 @@ struct lane_table {
 void lane_table_release(struct lane_table *t);
 /* FIRST if the table lacks FS. NULL while the filesystem is between two lanes. */
 struct lane *lane_table_get(struct lane_table *t, uint32_t fs, struct lane *first);
-/* 0, or -ENOMEM if FS is new to the table. */
-int lane_table_set(struct lane_table *t, uint32_t fs, struct lane *lane);
+/* 0; -ESTALE if the table has another lane than FROM; -ENOMEM if FS is new to the table. */
+int lane_table_move(struct lane_table *t, uint32_t fs, const struct lane *from, struct lane *to);
 
 #endif

@@ -8,6 +8,7 @@
 #include <utlist.h>
 
 #include "cfsd/disks/disks.h"
+#include "cfsd/disks/fence.h"
 #include "cfsd/service/lane_table.h"
 #include "cfsd/service/readers.h"
 #include "cluster/client/doors.h"
@@ -162,7 +163,7 @@ static bool is_current(void *ctx, uint64_t version)
 static int discard_store(void *ctx, uint32_t fs)
 {
 	struct lane *l = ctx;
-	int r = host_of(l)->discard_store(host_of(l)->ctx, fs);
+	int r = disks_is_fenced(l->all->conf.service.disks, fs) ? -EBUSY : host_of(l)->discard_store(host_of(l)->ctx, fs);
 
 	/* A later replica must not depend on this one's disk. */
 	if (!r)
@@ -341,8 +342,8 @@ static void lane_hears(void *arg)
 			doors_guard(l->rpc, &l->config);
 			rpc_check_gate(l->rpc);
 		}
-		if (n->fs)
-			lane_table_set(&l->all->table, n->fs, l);
+		if (n->fs && !disks_is_fenced(l->all->conf.service.disks, n->fs))
+			lane_table_move(&l->all->table, n->fs, NULL, l);
 		file_service_config(l->svc, n->config);
 		config_unref(n->config);
 		break;
@@ -382,9 +383,8 @@ struct passage {
 };
 
 /* The new lane takes the filesystem together with a configuration that is no older than that of the former lane. */
-static void passage_arrives(void *arg)
+static void complete_passage(const struct passage *p)
 {
-	_cleanup_free_ struct passage *p = arg;
 	struct lanes *all = p->all;
 
 	if (all->left || all->stopped)
@@ -393,7 +393,13 @@ static void passage_arrives(void *arg)
 	if (p->to->svc)
 		tell(p->to, (struct news){ .type = NEWS_CONFIG, .config = config_ref(all->config), .fs = p->fs });
 	else
-		lane_table_set(&all->table, p->fs, p->to);
+		lane_table_move(&all->table, p->fs, NULL, p->to);
+}
+
+static void passage_arrives(void *arg)
+{
+	complete_passage(arg);
+	free(arg);
 }
 
 /* On the thread of FROM, which has the filesystem and no open replica of it. False: it stays there. */
@@ -401,13 +407,31 @@ static bool pass_on(struct lane *from, struct lane *to, uint32_t fs)
 {
 	struct passage *p = from == to ? NULL : malloc(sizeof(*p));
 
-	if (!p || lane_table_set(&from->all->table, fs, NULL) < 0) {
+	if (!p || lane_table_move(&from->all->table, fs, from, NULL) < 0) {
 		free(p);
 		return false;
 	}
 	*p = (struct passage){ from->all, to, fs };
 	post(from->all->mailbox, passage_arrives, p);
 	return true;
+}
+
+bool lanes_fence(struct lanes *all, uint32_t fs)
+{
+	struct disks *ds = all->conf.service.disks;
+	char dir[PATH_MAX];
+	const uint32_t disk = disks_find_replica(ds, fs, dir);
+	const struct lane *hung = lane_on_disk(all, fs, disk), *owner = lane_of(all, fs);
+
+	if (!hung->workers || (owner && owner != hung) || !disks_fence(ds, fs, disk, hung->thread))
+		return false;
+	lane_table_move(&all->table, fs, hung, NULL);
+	return true;
+}
+
+void lanes_adopt(struct lanes *all, uint32_t fs)
+{
+	complete_passage(&(struct passage){ all, lane_on_disk(all, fs, DISK_OF_STATE), fs });
 }
 
 void lanes_config(struct lanes *all, const struct config *c)

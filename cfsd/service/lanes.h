@@ -23,6 +23,9 @@ struct lanes_conf {
 int lanes_new(const struct lanes_conf *conf, const struct file_service_host *host, struct lanes **ret_all);
 void lanes_config(struct lanes *all, const struct config *c);
 void lanes_lease(struct lanes *all, uint32_t fs);
+/* Takes FS from the lane of a hung disk (cfsd/disks/fence.h). True: lanes_adopt() must follow, which gives it to another. */
+bool lanes_fence(struct lanes *all, uint32_t fs);
+void lanes_adopt(struct lanes *all, uint32_t fs);
 void lanes_leave(struct lanes *all, uint32_t ms, void (*left)(void *ctx), void *ctx);
 /* The threads stand still afterwards, so the host may end. lanes_free() has to follow before the loop goes on. */
 bool lanes_stop(struct lanes *all);

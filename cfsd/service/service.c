@@ -13,6 +13,7 @@
 #include "cfsd/replica/copy_serve.h"
 #include "cfsd/replica/donors.h"
 #include "cfsd/disks/disks.h"
+#include "cfsd/disks/fence.h"
 #include "cfsd/service/disk_io.h"
 #include "cfsd/service/drive.h"
 #include "cfsd/clients/fence.h"
@@ -261,11 +262,25 @@ static bool takes(const struct file_service *svc, uint32_t fs)
 	return !svc->conf.takes || svc->conf.takes(svc->host.ctx, fs);
 }
 
+/* The retry keeps the timer running. */
+static void close_fenced(struct file_service *svc)
+{
+	for (uint32_t fs = 0; (fs = disks_next_fenced(svc->conf.disks, fs));) {
+		if (disk_io_close_fenced(svc, fs) && !takes(svc, fs)) {
+			BY_ID_REMOVE(svc->retries, svc->nr_retries, fs);
+			disks_unfence(svc->conf.disks, fs);
+		} else {
+			(void)BY_ID_ADD(svc->retries, svc->nr_retries, fs);
+		}
+	}
+}
+
 /* A replica that waits for its disk gets a retry without a pause. True: one waits only for a moment. */
 static bool poll_disks(struct file_service *svc)
 {
 	bool is_busy = false;
 
+	close_fenced(svc);
 	disk_io_finish(svc, false);
 	for (size_t i = 0; i < svc->config->nr_fs; i++) {
 		const struct config_fs *fs = &svc->config->fs[i];

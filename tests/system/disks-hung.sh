@@ -9,7 +9,7 @@ requires_program fsfreeze
 exec </dev/null
 
 # Nothing can kill a process that waits for a frozen filesystem.
-thaw() { on node1 sh -c 'mountpoint -q /run/a && fsfreeze -u /run/a' 2>/dev/null || true; }
+thaw() { on node1 sh -c 'for d in /run/a /run/b; do mountpoint -q $d && fsfreeze -u $d; done' 2>/dev/null || true; }
 clean_up()
 {
 	local status=$?
@@ -83,6 +83,41 @@ lab start node2
 eventually 120 "pair is in sync" has_in_sync pair "node1 node2"
 must_be "the large file" "$(on node1 cat /cluster/pair/large | cksum)" "$(on node3 cat /tmp/pair/large | cksum)"
 status_has "DATA LOSS: filesystem pair" || fail "$(on node3 cfs status)"
+# The dead disk's cache may have given node2 this file's name, without its data.
+on node3 rm -f /cluster/pair/later
+eventually 60 "no other file is damaged" on node3 cfs scrub pair
 on node3 cfs fs acknowledge-loss pair
 eventually 30 "the removal ends" has_state node1 /run/a ""
 must_be "a file on the other disk" "$(on node2 cat /cluster/f8/note)" during
+
+step "the replicas of a hung disk are rebuilt on another disk, or else on another node"
+for fs in "${others[@]}"; do on node3 cfs fs destroy --force "$fs"; done
+create_fs big 120M --copies 2 --spread off
+on node3 cfs fs move big node1
+on node3 cfs fs move pair node1
+add_disk node1 c 100M
+on node3 cfs fs rebuild-after 1s
+on node1 sh -c 'mountpoint -q /run/b && fsfreeze -f /run/b'
+writers=()
+for dir in /cluster{,/pair,/big}; do
+	write_to node2 "$dir" hung &
+	writers+=($!)
+done
+for writer in "${writers[@]}"; do wait "$writer"; done
+for fs in root pair; do eventually 90 "$fs has left the disk" is_on node1 $fs /run/c; done
+eventually 60 "root is in sync" has_in_sync root "node1 node2 node3"
+eventually 60 "pair is in sync" has_in_sync pair "node1 node2"
+eventually 60 "big is on other nodes" has_in_sync big "node2 node3"
+on node3 cfs fs move pair node1
+write_to node3 /cluster/pair rebuilt
+must_fail "it hangs" on node1 cfs disk remove /run/b
+
+step "the old replicas wake up, and leave the new ones alone"
+thaw
+eventually 60 "the removal ends" has_state node1 /run/b ""
+on node1 umount /run/b
+must_be "the server" "$(fs_says pair 'f["server"]')" node1
+must_be "the note" "$(on node2 cat /cluster/pair/note)" rebuilt
+on node3 rm -f /cluster/{pair,big}/note
+must_equal_twins pair big
+eventually 60 "the cluster is healthy" is_healthy

@@ -11,6 +11,7 @@
 enum { SOURCES_MAX = 8 }; /* Only the fullest nodes are tried, to bound the leader's time. */
 
 #define GAIN_MIN 0.01 /* of a node's fill */
+#define FREE_LOW 0.15 /* of a node's space; objects leave up to a tenth of it free */
 
 struct pool_node {
 	const struct config_node *n;
@@ -270,6 +271,15 @@ bool data_pool_plan_move(const struct data_pool *p, uint64_t max_bytes,
 		tried = from;
 	}
 	return false;
+}
+
+bool data_pool_is_urgent(const struct data_pool *p, const struct replica_move *move)
+{
+	const struct pool_node *from = node_of(p, move->from), *to = node_of(p, move->to);
+	const double size = (double)usages_find(p->all, 0, move->from)->size;
+
+	/* In a pool that is full everywhere, hurried moves would only chase the writers. */
+	return !to->nr_replicas || (from->free < size * FREE_LOW && to->free > 2 * from->free);
 }
 
 bool data_pool_plan_rescue(const struct data_pool *p, struct replica_move *ret_move)

@@ -48,6 +48,8 @@ bool data_pool_plan_volume(struct data_pool *p, struct wire_u32s *ret_members);
 /* A replica of up to MAX_BYTES that should go to an emptier node. */
 bool data_pool_plan_move(const struct data_pool *p, uint64_t max_bytes,
 			 struct replica_move *ret_move);
+/* Does it relieve a node that is nearly full, or go to one that has no replica at all? */
+bool data_pool_is_urgent(const struct data_pool *p, const struct replica_move *move);
 /* A replica that cannot catch up because its node is full. */
 bool data_pool_plan_rescue(const struct data_pool *p, struct replica_move *ret_move);
 /* A volume that another member should serve. */

@@ -15,7 +15,7 @@ struct round {
 	uint64_t now_ms;
 	uint64_t max_bytes; /* of a replica that may move now */
 	bool may_hand_over;
-	bool is_uneven, is_served_unevenly;
+	bool is_uneven, is_urgent, is_served_unevenly;
 	struct spreader_order *order;
 };
 
@@ -159,6 +159,7 @@ static bool plan_pool(struct round *r, unsigned copies)
 	}
 	if (data_pool_plan_move(&p, UINT64_MAX, &m)) {
 		r->is_uneven = true;
+		r->is_urgent |= data_pool_is_urgent(&p, &m);
 		if (data_pool_plan_move(&p, r->max_bytes, &m))
 			return order_move(r, &m, "that node has more room");
 	}
@@ -222,15 +223,19 @@ bool spreader_step(struct spreader *s, const struct config *c, const struct usag
 			s->used_ms[c->fs[i].copies] = now_ms;
 	r.may_hand_over = now_ms >= s->served_evenly_ms + SPREADER_HANDOVER_MS;
 	note_departures(s, c, now_ms);
-	if (now_ms >= s->even_ms + SPREADER_STEADY_MS && now_ms >= s->left_ms + SPREADER_FREED_MS)
+	if ((s->is_urgent || now_ms >= s->even_ms + SPREADER_STEADY_MS) &&
+	    now_ms >= s->left_ms + SPREADER_FREED_MS)
 		r.max_bytes = UINT64_MAX;
 	if (now_ms >= s->since_ms + SPREADER_WARM_MS && all->nr &&
 	    placement_init(&placement, c, NULL, NULL, NULL) == 0 &&
-	    (plan_begin(&r) || plan_cancellation(&r) || plan_racks(&r) || plan_pools(s, &r)))
+	    (plan_begin(&r) || plan_cancellation(&r) || plan_racks(&r) || plan_pools(s, &r))) {
+		s->is_urgent |= r.is_urgent;
 		return true;
+	}
 	if (!r.is_served_unevenly)
 		s->served_evenly_ms = now_ms;
 	if (!r.is_uneven)
 		s->even_ms = now_ms;
+	s->is_urgent = r.is_uneven && (s->is_urgent || r.is_urgent);
 	return false;
 }

@@ -26,6 +26,7 @@ enum {
 struct spreader {
 	uint64_t since_ms, last_ms; /* it has been asked without a break */
 	uint64_t even_ms; /* when no move was due or under way */
+	bool is_urgent; /* a move since then was, so none waits for SPREADER_STEADY_MS */
 	uint64_t served_evenly_ms;
 	size_t nr_leaving; /* replicas, at the last step */
 	uint64_t left_ms; /* when they were last fewer than before */

@@ -397,3 +397,30 @@ Test(spreader, the_next_move_waits_for_the_space_that_the_last_has_freed)
 	settle();
 	cr_assert_gt(tally(7).bytes, first);
 }
+
+Test(spreader, a_node_that_is_back_from_a_drain_fills_at_once)
+{
+	add_nodes(2, 600);
+	settle();
+	fill(40);
+	APPLY(node_set_use, 5, NODE_DRAINED);
+	settle();
+	cr_assert_eq(tally(5).replicas, 0);
+	APPLY(node_set_use, 5, NODE_STORES);
+	pass(SPREADER_STEADY_MS / 1000 - 2);
+	cr_assert_geq(tally(5).replicas, 3);
+	settle();
+	cr_assert_geq(fill(100), 90);
+}
+
+Test(spreader, nearly_full_nodes_are_relieved_at_once)
+{
+	add_nodes(3, 600);
+	settle();
+	fill(89);
+	add_nodes(1, 600);
+	pass(SPREADER_STEADY_MS / 1000 / 2);
+	cr_assert_gt(tally(7).bytes, 0);
+	settle();
+	cr_assert_leq(nr_moves, 10);
+}

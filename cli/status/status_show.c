@@ -498,6 +498,7 @@ static void print_table(const struct status *s, bool is_short)
 	tiers_print_problems(s->tier_problems);
 	print_filling(s, max_names);
 	print_full(s, max_names);
+	status_print_space(s);
 	if (!s->quorum)
 		(s->leader ? print_stranded : print_no_quorum)(s);
 }

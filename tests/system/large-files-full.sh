@@ -47,6 +47,13 @@ must_fail "No space left" on node5 dd if=/dev/zero of=/cluster/rest bs=1M count=
 written=$(on node5 du -m /cluster/rest | cut -f1)
 ((written >= left * 9 / 10 - 8 && written <= left + disk / 5)) || fail "df showed $left MiB, and $written were written"
 large node3 read /cluster/file $size
+
+step "the status explains a rebuild that lacks space"
+explains() { [[ $(on node5 cfs status || true) == *"NO SPACE TO REBUILD: "* ]]; }
+! explains || fail "no replica is missing"
+lab crash node6
+eventually 30 "the status says so" explains
+lab start node6
 on node5 rm /cluster/file /cluster/rest
 eventually 120 "the space is back" holds free_mib -ge $size
 eventually 120 "the cluster is healthy" is_healthy

@@ -87,7 +87,7 @@ void status_print_check(const struct status *s);
 void status_print_volumes(const struct status *s);
 void status_print_volume_scrubs(const struct status *s);
 void status_print_volume_losses(const struct status *s);
-/* status_space.c: rebuilds that lack space. Needs the usages. */
+/* status_space.c: what waits for space. Needs the usages. */
 void status_print_space(const struct status *s);
 
 /* status_jobs.c: the part of the table, and of the JSON, that is about declared jobs. */

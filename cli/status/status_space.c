@@ -4,6 +4,7 @@
 
 #include "cli/lib/lookup.h"
 #include "cli/status/status.h"
+#include "cluster/config/config_spread.h"
 
 static bool needs_replacement(const struct placement *p, const struct config_fs *fs)
 {
@@ -31,13 +32,13 @@ static bool lacks_space(const struct status *s, const struct config_fs *fs)
 	return has_node;
 }
 
-void status_print_space(const struct status *s)
+static void print_rebuilds(const struct status *s)
 {
 	const struct config *c = s->config;
 	size_t nr = 0;
 	PLACEMENT_SCOPE(p);
 
-	if (!s->quorum || placement_init(&p, c, NULL, NULL, NULL) < 0)
+	if (placement_init(&p, c, NULL, NULL, NULL) < 0)
 		return;
 	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++)
 		if (needs_replacement(&p, fs) && lacks_space(s, fs) && !nr++)
@@ -47,4 +48,32 @@ void status_print_space(const struct status *s)
 	if (nr)
 		puts(". The nodes that could replace a down or leaving replica are too full. "
 		     "Delete files, or add a disk or a node.");
+}
+
+/* Even a move that frees space first needs some on as many nodes as there are replicas. */
+static void print_spreading(const struct config *c)
+{
+	size_t nr_full = 0, nr_free = 0;
+
+	for (const struct config_node *n = c->nodes; n < c->nodes + c->nr_nodes; n++) {
+		if (n->state != NODE_UP || n->use != NODE_STORES)
+			continue;
+		nr_full += n->disk_full;
+		nr_free += !n->disk_full;
+	}
+	for (const struct config_fs *fs = c->fs; nr_full && nr_free && fs < c->fs + c->nr_fs; fs++)
+		if (fs->spread == SPREAD_ON && nr_free < fs->copies &&
+		    !config_nr_volumes(c, fs->copies))
+			printf("\nNO SPACE TO SPREAD: filesystem %s needs %u nodes that are not "
+			       "full. "
+			       "Free 100 MiB on the full ones, and it will use the others too.\n",
+			       fs->name, fs->copies);
+}
+
+void status_print_space(const struct status *s)
+{
+	if (!s->quorum)
+		return;
+	print_rebuilds(s);
+	print_spreading(s->config);
 }

@@ -49,10 +49,10 @@ written=$(on node5 du -m /cluster/rest | cut -f1)
 large node3 read /cluster/file $size
 
 step "the status explains a rebuild that lacks space"
-explains() { [[ $(on node5 cfs status || true) == *"NO SPACE TO REBUILD: "* ]]; }
-! explains || fail "no replica is missing"
+explains() { [[ $(on node5 cfs status || true) == *"NO SPACE TO $1: "* ]]; }
+! explains REBUILD || fail "no replica is missing"
 lab crash node6
-eventually 30 "the status says so" explains
+eventually 30 "the status says so" explains REBUILD
 lab start node6
 on node5 rm /cluster/file /cluster/rest
 eventually 120 "the space is back" holds free_mib -ge $size
@@ -86,3 +86,15 @@ on node1 cfs fs set root spread=on
 eventually 120 "there is space again" holds free_mib -ge 100
 large node4 write /cluster/more 80
 large node5 read /cluster/file 300
+
+step "if root has used the reserve too, the status names the way out"
+lab down
+lab up 5 --disk 250m --no-start
+for node in node1 node2 node3; do lab start $node; done
+eventually 60 "three replicas are in sync" copies_in_sync node1 3
+must_fail "No space left" on node1 dd if=/dev/zero of=/cluster/rest bs=1M
+for node in node4 node5; do lab start $node; done
+on node1 cfs fs set root spread=on spread-after=1s
+eventually 30 "the status says so" explains SPREAD
+on node1 truncate -s -100M /cluster/rest
+eventually 120 "the new nodes add space" holds free_mib -ge 150

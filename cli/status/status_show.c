@@ -496,6 +496,8 @@ static void print_table(const struct status *s, bool is_short)
 	print_corosync(s);
 	disks_print_problems(s->disks);
 	tiers_print_problems(s->tier_problems);
+	for (size_t i = 0; i < json_array_size(s->stuck_moves); i++)
+		printf("\nSPREADING: %s.\n", json_string_value(json_array_get(s->stuck_moves, i)));
 	print_filling(s, max_names);
 	print_full(s, max_names);
 	status_print_space(s);

@@ -207,6 +207,8 @@ void repl_step(struct repl *r, const struct repl_event *ev, struct repl_actions 
 	out->n = 0;
 	switch (ev->type) {
 	case REPL_EV_TICK:
+		if (r->role == REPL_SERVER)
+			repl_server_event(r, ev, out);
 		break;
 	case REPL_EV_CONFIG:
 		news = take_config(r, ev->fs);

@@ -242,11 +242,22 @@ static void on_yield(struct repl *r, const struct repl_event *ev)
 	r->yield_stays = ev->stays;
 }
 
+/* Only at a tick, which follows REPL_EV_HEARD for all: after a stall of this node, their answers are still unread. */
+static void drop_late_followers(struct repl *r, uint64_t now_ms, struct repl_actions *out)
+{
+	for (struct repl_peer *p = r->peers; p < r->peers + r->nr_peers; p++)
+		if (follows(p) && p->deadline_ms && now_ms >= p->deadline_ms)
+			let_go(r, p, out);
+}
+
 void repl_server_event(struct repl *r, const struct repl_event *ev, struct repl_actions *out)
 {
 	struct repl_peer *p;
 
 	switch (ev->type) {
+	case REPL_EV_TICK:
+		drop_late_followers(r, ev->now_ms, out);
+		break;
 	case REPL_EV_MADE:
 		on_made(r, ev, out);
 		break;
@@ -307,7 +318,7 @@ static void watch(struct repl *r, uint64_t now_ms, struct repl_actions *out)
 	for (size_t i = 0; i < r->nr_peers; i++) {
 		struct repl_peer *p = &r->peers[i];
 
-		if (p->deadline_ms && now_ms >= p->deadline_ms)
+		if (!follows(p) && p->deadline_ms && now_ms >= p->deadline_ms)
 			let_go(r, p, out);
 		if (follows(p) && !required(r, p) && p->acked && r->last.lsn - p->acked <= r->conf.join_lag)
 			p->state = PEER_JOINING;

@@ -332,13 +332,14 @@ static void report(struct volume *v)
 
 static void tick_core(struct volume *v)
 {
+	followers_listen(v);
 	volume_post(v, (struct repl_event){ .type = REPL_EV_TICK });
 }
 
 static void on_tick(uv_timer_t *timer)
 {
 	static void (*const chores[])(struct volume *v) = {
-		volume_check_lease, followers_listen, tick_core, loss_hand_over, loss_free_copy, loss_adopt_lengths, background_sync_tick,
+		volume_check_lease, tick_core, loss_hand_over, loss_free_copy, loss_adopt_lengths, background_sync_tick,
 		free_removed, rollback_tick, report, move_io_tick, serve_tick, sync_listen, heal_tick, repair_tick, scrub_tick,
 		meta_check_tick, recover_tick, data_loss_tick, snapshot_tick, spreading_tick,
 	};

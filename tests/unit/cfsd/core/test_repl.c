@@ -598,6 +598,24 @@ static struct node *server_abc(void)
 	return n;
 }
 
+Test(repl, a_stall_of_the_primary_drops_no_backup)
+{
+	struct node *n = server_abc();
+
+	made(n);
+	n->now += 800;
+	made(n);
+	cr_assert_null(find(n, REPL_ACT_DROP, B));
+	ack(n, B, 12);
+	cr_assert_null(find(n, REPL_ACT_DROP, C));
+	step(n, (struct repl_event){ .type = REPL_EV_HEARD, .node = C });
+	tick(n, 0);
+	cr_assert_null(find(n, REPL_ACT_DROP, C));
+	tick(n, 500);
+	cr_assert(find(n, REPL_ACT_DROP, C));
+	node_end(n);
+}
+
 Test(repl, full_member_leaves_while_two_others_are_in_sync)
 {
 	struct node *n = server_abc();

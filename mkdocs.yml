@@ -75,6 +75,7 @@ nav:
       - Undo logs: design/undo.md
       - Snapshots: design/snapshots.md
       - Several disks: design/disks.md
+      - Spreading and tiers: design/spreading.md
       - Virtual machines: design/virtual-machines.md
       - Shared memory: design/shared-memory.md
       - Moving memory: design/memory.md

@@ -416,6 +416,8 @@ void run_tick(struct service *svc)
 		/* It waits for a file or a directory of its user's. */
 		if (!g->running && g->starting_since && uv_now(svc->loop) - g->starting_since > START_MS)
 			guest_kill(g);
+		if (g->running && guest_has_lost_caller(g))
+			guest_kill(g);
 		outlive_drained_node(g);
 		if (guest_is_supervised(g) || guest_is_declared(g))
 			continue; /* its lease decides */

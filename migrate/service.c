@@ -133,6 +133,7 @@ static void goto_here(struct service *svc, const struct msg_goto_req *req, const
 		params.cpid = route_cpid(svc, p);
 		params.kind = SOURCE_CHECKPOINT;
 		params.save = req->save;
+		params.save_ends = req->ends;
 		params.save_files = req->files && *req->files ? req->files : NULL;
 		source_start(svc, &params, done, ctx);
 	} else if (!n) {

@@ -55,6 +55,7 @@ struct asked {
 	struct run_order order;
 	struct ucred peer;
 	struct caller caller;
+	struct tree_proc bound_to; /* the peer, with ORDER_BOUND; else zero */
 	uint32_t files_node; /* whose local files the caller sees */
 	char drained_node[64], other_node[64]; /* as of struct run_answer */
 	struct wire_u32s groups;
@@ -229,6 +230,20 @@ static int read_request(struct asked *a, int file)
 	return msg_info((uint16_t)a->order.type)->decode_req(&rd, &a->msg);
 }
 
+static int take_binding(struct deputy *d, struct asked *a)
+{
+	if (a->order.type == MSG_goto || !(a->order.flags & ORDER_BOUND))
+		return 0;
+	if (d->client.config->level < ORDER_BOUND_LEVEL)
+		return refuse(a, -EOPNOTSUPP, "--resume needs cluster level %u: root must run cfs upgrade", ORDER_BOUND_LEVEL);
+	/* The pid means nothing on another node. */
+	if (*a->order.node || a->order.type == ORDER_JOBS || a->supervised.limit || a->epoch_ms)
+		return -EBADMSG;
+	d->signals.is_bound = true;
+	a->limits[0] = 0;
+	return !tree_proc_read(a->peer.pid, &a->bound_to) && deputy_stub_is_his(d) ? 0 : -ESRCH;
+}
+
 static int take_order(struct deputy *d, struct asked *a)
 {
 	_cleanup_close_ int file = -1;
@@ -238,7 +253,7 @@ static int take_order(struct deputy *d, struct asked *a)
 		r = receive(d, a, &file);
 	if (!r)
 		r = read_request(a, file);
-	return r ? r : deputy_load(d);
+	return r ?: deputy_load(d) ?: take_binding(d, a);
 }
 
 /* In place of what he says of himself. */
@@ -252,10 +267,14 @@ static void say_who(struct asked *a)
 		a->msg.load.by = cred;
 		a->msg.load.groups = a->groups;
 		a->msg.load.node = a->order.node;
+		a->msg.load.caller = (uint32_t)a->bound_to.pid;
+		a->msg.load.caller_start = a->bound_to.start;
 	} else {
 		a->msg.start.cred = cred;
 		a->msg.start.groups = a->groups;
 		a->msg.start.limits = a->limits;
+		a->msg.start.caller = (uint32_t)a->bound_to.pid;
+		a->msg.start.caller_start = a->bound_to.start;
 		a->msg.start.inherited = (struct wire_blob){ a->inherited, sizeof(a->inherited) };
 	}
 }
@@ -422,7 +441,7 @@ static int load(struct deputy *d, struct asked *a)
 	if (r)
 		return r;
 	attach(d);
-	answer(d, 0, 0, rep->reason);
+	answer(d, 0, rep->cpid, rep->reason);
 	deputy_signals_watch_group(d);
 	follow_job(d->follow, rep->node, rep->job);
 	return 0;

@@ -55,7 +55,9 @@ static void pass_ready(struct deputy *d)
 		signal_merge_settle(&s->merge, FROM_STUB);
 	while (signal_merge_take(&s->merge, &req)) {
 		deputy_signals_exit_at_shutdown(d, req.signo);
-		follow_signal(d->follow, &req);
+		if (!s->is_bound ||
+		    !(bit_of(req.signo) & (bit_of(SIGHUP) | bit_of(SIGINT) | bit_of(SIGTERM))))
+			follow_signal(d->follow, &req);
 		uv_timer_stop(&s->timeout);
 	}
 	if (s->merge.nr && !uv_is_active((uv_handle_t *)&s->timeout))

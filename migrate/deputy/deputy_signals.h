@@ -30,6 +30,7 @@ struct deputy_signals {
 	struct signal_merge merge;
 	uv_timer_t timeout; /* for a second report */
 	pid_t watcher; /* 0: there is none */
+	bool is_bound; /* ORDER_BOUND */
 	bool group_ended;
 	uint64_t during_move; /* signals that the group got before it had a watcher, as a mask */
 	void (*watching)(struct deputy *d); /* the watcher is in place; may be NULL */

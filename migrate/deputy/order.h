@@ -30,6 +30,11 @@ enum goto_flags {
 enum { PAIR_EPOCH_MIN_MS = 100, PAIR_EPOCH_DEFAULT_MS = 500, PAIR_EPOCH_MAX_MS = 2000 };
 enum { PAIR_START_LEVEL = 9 }; /* of job_start.epoch_ms */
 #define PAIR_NEEDS_UPGRADE "pairs need cluster level 8: root must run cfs upgrade"
+/*
+ * A flag of a job, for cfs run --resume: it runs in the caller's cgroups, and ends with the caller. The caller's parent
+ * handles SIGHUP, SIGINT and SIGTERM, so the job does not get them.
+ */
+enum { ORDER_BOUND = 1 << 1, ORDER_BOUND_LEVEL = 9 };
 /* From this bit on, the flags of a job are the milliseconds of an epoch of cfs run --pair. */
 #define ORDER_EPOCH_SHIFT 16
 

@@ -24,6 +24,7 @@
 #include "migrate/guest/jobctl.h"
 #include "migrate/guest/guest.h"
 #include "migrate/process/cgroup.h"
+#include "migrate/process/confinement.h"
 #include "migrate/process/limits_v1.h"
 #include "migrate/process/limits.h"
 #include "migrate/process/tree.h"
@@ -93,6 +94,26 @@ static void give_cgroup(struct guest *g, pid_t job)
 		log_warn("migrate", "cannot create a cgroup for job %s: %s", g->job.id, strerror(-r));
 }
 
+bool guest_has_lost_caller(const struct guest *g)
+{
+	struct tree_proc now;
+
+	return g->caller.pid && (tree_proc_read(g->caller.pid, &now) || now.start != g->caller.start || now.state == 'Z');
+}
+
+bool guest_bind(struct guest *g, struct tree_proc caller, char ret_reason[REASON_MAX])
+{
+	int r = caller.pid ? confinement_copy(caller.pid, g->job.root) : 0;
+
+	g->caller = caller;
+	/* Another process may have got that pid. */
+	if (!r && guest_has_lost_caller(g))
+		r = -ESRCH;
+	if (r)
+		snprintf(ret_reason, REASON_MAX, "the job cannot join the cgroups of process %d: %s", caller.pid, strerror(-r));
+	return !r;
+}
+
 bool guest_check_limits(const struct guest *g, const char *limits, char ret_reason[REASON_MAX])
 {
 	char name[LIMIT_NAME_LEN] = "";
@@ -107,11 +128,12 @@ bool guest_check_limits(const struct guest *g, const char *limits, char ret_reas
 
 int guest_limit(struct guest *g, const char *limits, char ret_name[LIMIT_NAME_LEN])
 {
-	int r;
+	/* The images of a checkpoint must not count as the caller's memory. */
+	int r = g->caller.pid ? confinement_copy(getpid(), g->job.root) : 0;
 
-	if (!g->cgroup[0])
-		return 0;
 	snprintf(ret_name, LIMIT_NAME_LEN, "cgroup.procs");
+	if (r || !g->cgroup[0])
+		return r;
 	r = cgroup_join_daemons(g->cgroup, g->job.root);
 	if (*limits)
 		limits_v1_leave(g->cgroup, g->job.root);

@@ -12,6 +12,7 @@
 #include "migrate/guest/jobctl.h"
 #include "migrate/process/cgroup.h"
 #include "migrate/process/limits.h"
+#include "migrate/process/tree.h"
 
 struct guest {
 	struct service *svc;
@@ -37,6 +38,7 @@ struct guest {
 	struct keeper *keeper; /* of a declared job (migrate/declared/daemon/keeper.h); else NULL */
 	char sock[256];
 	char cgroup[CGROUP_PATH_MAX]; /* of its processes; "": they are with ours */
+	struct tree_proc caller; /* of guest_bind(); pid 0: none */
 	struct jobctl *jc; /* NULL when it is gone */
 	struct target *target; /* while it is being received */
 	uint64_t last_move; /* that brought it here */
@@ -59,6 +61,13 @@ struct guest_events {
 	/* All guests that an earlier cfs-migrated left are known. */
 	void (*all_adopted)(struct service *svc);
 };
+
+/*
+ * Before G has processes: they will share the cgroups and processors of CALLER, and end with it.
+ * Does nothing for pid 0. False if that fails.
+ */
+bool guest_bind(struct guest *g, struct tree_proc caller, char ret_reason[REASON_MAX]);
+bool guest_has_lost_caller(const struct guest *g);
 
 /* Starts a cfs-job for job ID (HOME: where the job was started; MOVES so far). The guest is in
  * svc->guests. 0 or -errno. */

@@ -24,6 +24,7 @@
 #include "common/escape.h"
 #include "common/file.h"
 #include "common/log.h"
+#include "migrate/guest/guest.h"
 #include "migrate/move/cpu_check.h"
 #include "migrate/plan/files.h"
 #include "migrate/dump/images.h"
@@ -128,6 +129,14 @@ enum move_verdict load_query(struct service *svc, uint64_t move)
 
 	LL_SEARCH_SCALAR(svc->loads, l, move, move);
 	return !l ? MOVE_ABORT : l->decided ? MOVE_COMMIT : MOVE_UNDECIDED;
+}
+
+struct tree_proc load_caller(struct service *svc, uint64_t move)
+{
+	struct load *l;
+
+	LL_SEARCH_SCALAR(svc->loads, l, move, move);
+	return l ? (struct tree_proc){ .pid = (pid_t)l->req->caller, .start = l->req->caller_start } : (struct tree_proc){ 0 };
 }
 
 /* ---- [worker] out of the directory ---- */
@@ -437,9 +446,13 @@ static void finish(struct load *l)
 	struct msg_move_restore_req restore = { 0 };
 	struct wire_reader rd = { (uint8_t *)l->restore.buf, (uint8_t *)l->restore.buf + l->restore.len };
 	struct msg_job_load_rep rep = { .error = wire_status_from_errno(l->error), .reason = l->error ? l->reason : l->warning, .job = l->job, .node = l->target };
+	const struct guest *g = l->error ? NULL : guest_by_id(l->svc, l->job);
+	const pid_t first = g ? guest_first_process(g) : 0;
 
 	if (!l->error && saved_next_message(&rd, MSG_move_restore, &restore) == 1)
 		rep.tty = restore.io.tty;
+	if (first)
+		rep.cpid = guest_cpid(l->svc, g, g->root, first);
 	if (l->error && l->nr_overwritten)
 		mention_overwritten(l);
 	if (l->error && *l->newer) {
@@ -485,6 +498,8 @@ static void ask_begin(struct load *l)
 	l->msg.begin.moves = 1;
 	l->msg.begin.cpid = 0;
 	l->msg.begin.waited = JOB_WAITED;
+	if (l->req->caller)
+		l->msg.begin.limits = "";
 	ask(l, MSG_move_begin);
 }
 

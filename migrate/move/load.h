@@ -8,6 +8,7 @@
 #include <stdint.h>
 
 #include "migrate/guest/move.h"
+#include "migrate/process/tree.h"
 
 /* The id of a restarted job, from the node that loads it and the number of the move. */
 #define LOAD_JOB_FORMAT "load-%u-%016" PRIx64
@@ -22,6 +23,8 @@ struct service;
 
 void load_handlers(struct service *svc);
 bool load_goes_to(const struct service *svc, uint32_t node);
+/* The caller of the restart MOVE, for guest_bind(). */
+struct tree_proc load_caller(struct service *svc, uint64_t move);
 /* What became of the move that starts it; MOVE_ABORT: nothing is known of it. */
 enum move_verdict load_query(struct service *svc, uint64_t move);
 

@@ -37,6 +37,7 @@ struct source_params {
 	struct depends *depends; /* the plan fills it in, before DONE is called; NULL: not wanted */
 	enum source_kind kind;
 	const char *save; /* the directory of a checkpoint; valid until DONE is called */
+	bool save_ends; /* the tree stays stopped, and is killed once the checkpoint is complete */
 	const char *save_files; /* a directory that it also saves, or NULL; valid as long */
 	uint64_t pair_term; /* of an epoch */
 	uint32_t uid; /* who wants it moved or saved */

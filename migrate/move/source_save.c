@@ -8,6 +8,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -444,11 +445,6 @@ static void copied(uv_work_t *w, int status)
 	source_unpend(s);
 }
 
-void source_save_files(struct source *s)
-{
-	work(s, copy_files, copied);
-}
-
 /* ---- [worker] it runs again ---- */
 
 static int add_images(struct source_save *sv)
@@ -565,6 +561,23 @@ static void write_rest(uv_work_t *w)
 		refuse(sv, r, what);
 		remove_copies(sv);
 	}
+}
+
+/* [worker] Whatever the tree did after its checkpoint, it would do again after a restart. */
+static void save_and_kill(uv_work_t *w)
+{
+	const struct source *s = w->data;
+
+	copy_files(w);
+	if (!s->save->error)
+		write_rest(w);
+	for (size_t i = s->tree.nr; !s->save->error && i--;)
+		kill(s->tree.procs[i].pid, SIGKILL);
+}
+
+void source_save_files(struct source *s)
+{
+	work(s, s->p.save_ends ? save_and_kill : copy_files, copied);
 }
 
 static void written(uv_work_t *w, int status)

@@ -474,6 +474,7 @@ static void act_open(struct target *t)
 	t->guest->goes_on = t->waited & JOB_GOES_ON;
 	/* Who follows a stub's comes when it is in its place, if ever. */
 	t->guest->alone_since = t->waited & (JOB_ALONE | JOB_GOES_ON) ? uv_now(t->svc->loop) : 0;
+	guest_bind(t->guest, load_caller(t->svc, t->move), t->reason);
 	guest_check_limits(t->guest, t->limits, t->reason); /* better now than when all is here */
 }
 

@@ -85,7 +85,8 @@ static void run(struct start *s, struct guest *g, pid_t root)
 	const uint32_t cpid = cpid_make(s->svc->conf.pid_bits, s->svc->conf.node_id,
 					(uint32_t)root);
 	char name[LIMIT_NAME_LEN], text[REASON_MAX];
-	int r = *s->p.request.limits ? guest_limit(g, s->p.request.limits, name) : 0;
+	int r = *s->p.request.limits || g->caller.pid ? guest_limit(g, s->p.request.limits, name) :
+							0;
 
 	if (r) {
 		snprintf(text, sizeof(text), "the cgroup limit %s cannot be applied on %s: %s",
@@ -169,6 +170,8 @@ static bool apply_limits(struct guest *g, const char *limits, char ret_reason[RE
 
 void start_job(struct service *svc, const struct start_params *params)
 {
+	const struct tree_proc caller = { .pid = (pid_t)params->request.caller,
+					  .start = params->request.caller_start };
 	struct start *s = malloc(sizeof(*s));
 	char reason[REASON_MAX];
 	struct guest *g;
@@ -185,7 +188,7 @@ void start_job(struct service *svc, const struct start_params *params)
 		return;
 	}
 	s->has_job = true;
-	if (!apply_limits(g, params->request.limits, reason)) {
+	if (!guest_bind(g, caller, reason) || !apply_limits(g, params->request.limits, reason)) {
 		finish(s, -ECANCELED, reason, 0);
 		return;
 	}

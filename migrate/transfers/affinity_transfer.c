@@ -46,6 +46,11 @@ static int each_thread(const struct tree *tree, thread_fn fn, struct threads *al
 	return r;
 }
 
+static int find_available(const struct guest *g, struct cpus *ret_set)
+{
+	return cpus_of_thread(g && g->caller.pid ? g->caller.pid : getpid(), ret_set);
+}
+
 /* A missing file is an empty list. */
 static int load(int dir, struct affinities *a)
 {
@@ -106,7 +111,7 @@ static int note_thread(struct threads *all, pid_t pid, pid_t tid)
 static int find_bound(const struct source *s, struct threads *all)
 {
 	const struct guest *g = s->p.guest;
-	int r = cpus_of_thread(getpid(), &all->node);
+	int r = find_available(g, &all->node);
 
 	if (!r && g && g->layers >= 0)
 		r = load(g->layers, &all->known);
@@ -161,7 +166,7 @@ static int bind_thread(struct threads *all, pid_t pid, pid_t tid)
 static int bind_all(const struct guest *g, struct threads *all)
 {
 	struct tree tree;
-	int r = cpus_of_thread(getpid(), &all->node);
+	int r = find_available(g, &all->node);
 
 	if (r)
 		return r;

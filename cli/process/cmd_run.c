@@ -13,12 +13,15 @@
 #include "cli/process/order.h"
 #include "cli/process/run_spec.h"
 #include "cli/process/run_vm.h"
+#include "cli/process/run_resume.h"
 #include "common/escape.h"
 #include "common/ip.h"
 #include "common/process/crlf.h"
 #include "migrate/deputy/restart.h"
 #include "migrate/job/spec.h"
 #include "migrate/process/mobility.h"
+
+enum { OPTION_RESUME = 0x200, OPTION_EVERY, OPTION_FILES };
 
 struct args {
 	const char *node;
@@ -28,6 +31,8 @@ struct args {
 	char **command;
 	uint32_t restarts;
 	struct run_vm vm;
+	bool resumes;
+	struct resume_options resume;
 	char addresses[2 * IP_TEXT_MAX]; /* as in job_start_ip; "": none */
 };
 
@@ -56,6 +61,22 @@ static void check_pair(struct argp_state *state, struct args *a)
 		a->epoch_ms = PAIR_EPOCH_DEFAULT_MS;
 }
 
+static void check_resume(struct argp_state *state, const struct args *a)
+{
+	struct stat st;
+
+	if (!a->resumes && (a->resume.every_s || a->resume.files))
+		usage_error(state, "%s applies to checkpoints: add --resume", a->resume.files ? "--files" : "--every");
+	if (!a->resumes)
+		return;
+	if (a->node || a->balance || a->tty || a->pair || a->restarts || *a->addresses || a->vm.is_wanted)
+		usage_error(state, "--resume runs a plain job on this node: leave out --node, --balance, --tty, --pair, --restart, --ip and --vm");
+	if (!a->resume.dir && strchr(*a->command, '/') && !stat(*a->command, &st) && S_ISDIR(st.st_mode))
+		usage_error(state, "%s is no command: give the directory as --resume=%s", *a->command, *a->command);
+	if (a->resume.dir ? !*a->resume.dir : !getenv("SLURM_JOB_ID"))
+		usage_error(state, "--resume has no directory for its checkpoints: give --resume=DIR, or run it in a Slurm job");
+}
+
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
 	struct args *a = state->input;
@@ -69,6 +90,13 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		return 0;
 	case 'r':
 		a->restarts = arg ? (uint32_t)quantity_number(state, "--restart", arg, 0, RESTARTS_MAX) : RESTARTS_DEFAULT;
+		return 0;
+	case OPTION_RESUME:
+		a->resumes = true;
+		a->resume.dir = arg;
+		return 0;
+	case OPTION_EVERY:
+		a->resume.every_s = (unsigned)quantity_time(state, "--every", arg, true);
 		return 0;
 	case ARGP_KEY_ARG:
 		if (a->vm.is_wanted)
@@ -84,6 +112,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 			argp_error(state, "the command is missing");
 		if (a->balance && a->lock)
 			argp_error(state, "--balance lets the job move, and --lock forbids that: give only one");
+		check_resume(state, a);
 		check_pair(state, a);
 		return run_vm_parse(&a->vm, key, arg, state);
 	default:
@@ -178,6 +207,10 @@ int cmd_run(int argc, char **argv)
 		{ "epoch", 'e', "MS", 0, "With --pair: update the standby every MS milliseconds, 100 to 2000; output waits that long [500]", 0 },
 		{ "tty", 't', NULL, 0, "Connect the job to this terminal", .flag = &a.tty },
 		{ "pid", 'p', NULL, 0, "Print the job's cluster pid on standard error", .flag = &a.show_pid },
+		{ NULL, 0, NULL, 0, "Jobs that continue in a later run:", 0 },
+		{ "resume", OPTION_RESUME, "DIR", OPTION_ARG_OPTIONAL, "Save the job in DIR now and then and when it is told to end, and continue it from there; Slurm jobs need no DIR", 0 },
+		{ "every", OPTION_EVERY, "TIME", 0, "Save it at this interval [30s at first, doubling up to 30m]", 0 },
+		{ "files", OPTION_FILES, "DIR", 0, "Also save this directory, with the files that the job has closed", .text = &a.resume.files },
 		{ NULL, 0, NULL, 0, "Virtual machines; see cfs-vm(7):", 0 },
 		{ "vm", RUN_VM, NULL, 0, "Boot DISK, an image in /cluster, with QEMU; the job's input and output are the serial console", 0 },
 		{ "memory", RUN_VM_MEMORY, "SIZE", 0, "The guest's memory, such as 512M or 4G [1G]", 0 },
@@ -205,5 +238,12 @@ int cmd_run(int argc, char **argv)
 		print_error("cfs run: a job that a declared job starts can outlive it, and then run twice: run the command directly, or unset CFS_JOB_NAME\n");
 		return EXIT_LOST;
 	}
-	return set_mobility(&a) ? EXIT_LOST : run(&a);
+	a.lock |= a.resumes;
+	if (set_mobility(&a))
+		return EXIT_LOST;
+	if (!a.resumes)
+		return run(&a);
+	a.resume.command = a.command;
+	a.resume.show_pid = a.show_pid;
+	return check_line_ends(a.command, true) ? resume_run(&a.resume) : 126;
 }

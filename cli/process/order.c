@@ -173,6 +173,8 @@ int order_job(const struct order_conf *c)
 		print_error("cfs %s: warning: %s " DRAINED_WARNING "\n", c->verb, a.drained_node);
 	if (c->tied_by)
 		print_error("cfs %s: warning: the job ends, and is not restarted, if this node dies, because %s\n", c->verb, c->tied_by);
+	if (c->started)
+		c->started(c->ctx, a.cpid);
 	become_stub(c, sock, a.stub);
 	return EXIT_LOST;
 }

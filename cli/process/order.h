@@ -23,6 +23,7 @@ struct order_conf {
 	const char *tied_by; /* not NULL: warn that --restart does not cover the death of this node, for this reason */
 	/* May be NULL. Returns when the answer or the end is the next thing to read from SOCK. */
 	void (*wait)(void *ctx, int sock);
+	void (*started)(void *ctx, uint32_t cpid); /* may be NULL */
 	void *ctx;
 	const char *if_no_command; /* not NULL: the reason to show if the node lacks the command */
 	bool is_quiet; /* the caller shows the reason of a refusal, with order_print_refusal() */

@@ -1,0 +1,86 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+#
+# cfs run --resume=DIR, as an ordinary user and without Slurm.
+. "$(dirname "$0")/../lib/functions.sh"
+requires_lab
+exec </dev/null
+trap lab_cleanup EXIT
+
+user() { on "$1" setpriv --reuid 1234 --regid 1234 --clear-groups env -C /cluster/w bash -c "$2"; } # NODE SCRIPT
+# Sends the signal once the shell command CONDITION holds, and prints the exit status.
+interrupt() # NODE ARGUMENTS CONDITION SIGNAL
+{
+	user "$1" "cfs run $2 & until $3; do kill -0 \$! || break; sleep 0.1; done; kill -$4 \$!; wait \$!; echo \$?"
+}
+must_equal_twin() # NAME SUFFIX...
+{
+	local suffix
+	for suffix in "${@:2}"; do user node1 "diff /tmp/twin.open $1.$suffix"; done
+	must_be "the starts" "$(user node1 "cat $1.starts")" start
+	user node1 "test ! -e saved"
+}
+is_gone() { ! on "$1" pgrep -u 1234 >/dev/null; }
+
+lab up 2
+on node1 install -d -o 1234 /cluster/w
+on node1 cp "$CFS_SRCDIR/tests/lib/long_computation.py" /cluster/w/sim
+user node1 'touch a.hold b.hold c.hold; cd /tmp; python3 /cluster/w/sim twin 60 >/dev/null'
+
+step "a job that is told to end does nothing twice"
+job="--resume=saved python3 sim a 60 closes"
+must_be "the status" "$(interrupt node1 "$job >a.out 2>&1" 'grep -qs "^5 " a.out' TERM)" 143
+eventually 10 "no process is left" is_gone node1
+must_fail "of another command" user node2 "cfs run --resume=saved true"
+must_fail "rename it to /cluster/w/saved" user node2 "mv saved moved; cfs run ${job/saved/moved}"
+user node2 "mv moved saved"
+must_be "the status" "$(interrupt node2 "$job >>a.out 2>&1" 'grep -qs "^30 " a.out' HUP)" 129
+user node1 "rm a.hold; cfs run $job >a.out 2>&1"
+must_equal_twin a out open closed
+
+step "a job that is killed continues from its last checkpoint, and warns of closed files"
+job="--resume=saved --every 1 python3 sim b 60 >>b.out"
+must_be "the status" "$(interrupt node1 "$job" 'test -d saved/checkpoint && sleep 0.5 && touch later' KILL)" 137
+eventually 10 "no process is left" is_gone node1
+said=$(user node2 "rm b.hold; cfs run 2>&1 $job")
+[[ $said == *"has changed since the checkpoint"* ]] || fail "it said: $said"
+must_equal_twin b out open
+
+step "--files takes closed files back"
+user node1 "mkdir d; mv c.hold d"
+job="--resume=saved --every 1 --files d python3 sim d/c 60 closes >/dev/null"
+must_be "the status" "$(interrupt node1 "$job" 'test -d saved/checkpoint && sleep 0.5' KILL)" 137
+user node2 "cfs run $job & while kill -0 \$! 2>/dev/null; do sleep 2; rm -f d/c.hold; done; wait \$!"
+must_equal_twin d/c open closed
+
+step "input from a pipe is read once, and the job's status is passed on"
+job="--resume=saved sh -c 'read a; echo \$a; until [ -e go ]; do sleep 0.1; done; cat; exit 3' < <(seq 3) >in.out"
+must_be "the status" "$(interrupt node1 "$job" 'test -s in.out' TERM)" 143
+must_be "the result" "$(user node2 "touch go; cfs run $job; echo \$? \$(cat in.out)")" "3 1 2 3"
+
+step "one directory serves one run at a time"
+job="--resume=saved sh -c 'echo runs; exec sleep 1000' >one.out"
+interrupt node1 "$job" 'test -e stop' TERM >/dev/null &
+eventually 10 "it runs" user node2 "test -s one.out"
+must_fail "another run uses it" user node2 "cfs run $job"
+user node2 "touch stop"
+wait $!
+
+step "a checkpoint that cannot be restarted stays"
+must_fail "checkpoint stays" user node2 "echo >>saved/checkpoint/manifest; cfs run $job"
+user node2 "rm -r saved"
+
+step "a job that cannot be saved says so, and runs on"
+said=$(user node1 "cfs run --resume=saved --every 1 sh -c 'exec 3>/proc/self/comm
+	until [ -s why ]; do sleep 0.1; done; echo done' 2>why; cat why")
+[[ $said == done*"cannot save the job"* ]] || fail "it said: $said"
+
+step "mistakes"
+must_fail "give --resume=DIR" user node1 "cfs run --resume true"
+must_fail "as --resume=./d" user node1 "cfs run --resume ./d true"
+must_fail "not on a CFS filesystem" user node1 "cfs run --resume=/tmp/saved true"
+must_fail "it has other files" user node1 "cfs run --resume=. true"
+must_fail "leave out --node" user node1 "cfs run --resume=saved --node node2 true"
+must_fail "add --resume" user node1 "cfs run --every 1m true"
+must_be "the status" "$(user node1 'cfs run --resume=saved no-such-program; echo $?')" 127
+user node1 "test ! -e saved"

@@ -1,0 +1,91 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+#
+# An ordinary user's jobs with cfs run --resume outlive Slurm's time limit, a preemption, and their
+# node. The scenes overlap, because Slurm's shortest limit is a minute.
+. "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/slurm.sh"
+requires_lab
+requires_slurm
+exec </dev/null
+clean_up()
+{
+	local status=$?
+	((status == 0)) || on node1 sh -c 'tail -n 5 /cluster/ada/*.out; tail -n 30 /var/log/slurm*.log' || true
+	(set +e; (exit $status); lab_cleanup) || status=$?
+	slurm_remove_cgroups
+	exit "$status"
+}
+trap clean_up EXIT
+
+submit() # NAME ARGUMENTS SBATCH-OPTION...
+{
+	printf '#!/bin/bash\necho begin\ncfs run --resume %s\necho end $?\n' "$2" |
+		as_ada sbatch --parsable --requeue --output "$1.out" "${@:3}"
+}
+field() { as_ada squeue -h -t all -j "$1" -O "$2:"; } # JOB NAME
+has_field() { [[ $(field "$1" "$2") == "$3" ]]; }
+has_printed() { as_ada grep -qs "^$2 " "$1.out"; } # NAME STEP
+must_equal_twin() # JOB NAME STEPS SUFFIX...
+{
+	local twin suffix
+	eventually 200 "$2 is complete" has_field "$1" State COMPLETED
+	twin=$(on node1 env -C /tmp python3 /cluster/ada/sim twin "$3")
+	diff <(as_ada cat "$2.out") - <<<$'begin\n'"$twin"$'\nend 0'
+	for suffix in "${@:4}"; do diff <(as_ada cat "$2.$suffix") - <<<"$twin"; done
+	must_be "the starts of $2" "$(as_ada cat "$2.starts")" start
+}
+
+lab up 3
+slurm_start
+on node1 cp "$CFS_SRCDIR/tests/lib/long_computation.py" /cluster/ada/sim
+as_ada touch {preempted,cancelled,task1,task2}.hold
+long=$(submit long "python3 sim long 1050 closes" --time 1 --nodelist node1)
+
+step "a preempted job is saved, although Slurm signals only its script"
+preempted=$(submit preempted "--every 1h python3 sim preempted 300 closes" --nodelist node2)
+array=$(submit task%a '--every 1h python3 sim task$SLURM_ARRAY_TASK_ID 100 closes' --array 1-2 --nodelist node2)
+cancelled=$(submit cancelled "--every 1h python3 sim cancelled 100" --nodelist node2)
+for name in preempted cancelled task1 task2; do eventually 30 "$name runs" has_printed $name 5; done
+as_ada srun --partition urgent --nodelist node2 --cpus-per-task 8 true
+as_ada rm {preempted,task1,task2}.hold
+
+step "a resumed job is in Slurm's cgroups, does not move, and ends with scancel"
+eventually 90 "the job runs again" has_field "$cancelled" State RUNNING
+eventually 30 "the job is restored" as_ada sh -c '! grep -q PREEMPTION cancelled.out && grep -q "^5 " cancelled.out'
+pid=$(on node2 pgrep -f '^python3 sim cancelled')
+must_be "its cgroups" "$(on node2 grep -cE ":(freezer|memory|.*cpuacct):.*/job_$cancelled/step_batch" "/proc/$pid/cgroup")" 3
+must_fail pinned on node2 cfs migrate "$pid" node1
+as_ada scancel "$cancelled"
+eventually 30 "the job is cancelled" has_field "$cancelled" State CANCELLED
+must_fail "" on node2 pgrep -f 'sim cancelled'
+
+step "the memory limit holds, and a checkpoint does not count against it"
+greedy=$(submit greedy "python3 -c 'b\"x\" * (400 << 20)'" --exclude node3)
+large=$(submit large "--every 1 python3 -c 'import glob, os, time
+memory = b\"x\" * (130 << 20)
+while not glob.glob(\"cfs-resume-%s-*/checkpoint\" % os.getenv(\"SLURM_JOB_ID\")): time.sleep(0.2)'" --exclude node3)
+eventually 30 "the greedy job is killed" has_field "$greedy" State OUT_OF_MEMORY
+eventually 60 "the large job is complete" has_field "$large" State COMPLETED
+must_be "its output" "$(as_ada cat large.out)" $'begin\nend 0'
+
+step "a job whose node dies continues on another"
+as_ada mkdir own
+as_ada touch own/orphan.hold
+slurm node1 scontrol update 'NodeName=node[1-2]' State=DRAIN Reason=test
+orphan=$(submit orphan "--every 3 python3 ../sim orphan 200" --chdir /cluster/ada/own)
+eventually 60 "it has a checkpoint" as_ada sh -c 'test -d own/cfs-resume-*/checkpoint'
+slurm node1 scontrol update 'NodeName=node[1-2]' State=RESUME
+sleep 1
+lab cut node3
+lab crash node3
+as_ada rm own/orphan.hold
+
+step "all results equal those of undisturbed runs"
+must_equal_twin "$preempted" preempted 300 open closed
+for task in 1 2; do must_equal_twin "${array}_$task" task$task 100 open closed; done
+for job in "$preempted" "$array"_{1,2}; do must_be "the restarts of $job" "$(field "$job" RestartCnt)" 1; done
+must_equal_twin "$orphan" own/orphan 200 open
+must_equal_twin "$long" long 1050 open closed
+(($(field "$long" RestartCnt) >= 2)) || fail "the long job did not need three runs"
+must_be "what is left" "$(as_ada find . -name 'cfs-resume-*')" ""

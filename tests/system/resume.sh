@@ -58,6 +58,21 @@ job="--resume=saved sh -c 'read a; echo \$a; until [ -e go ]; do sleep 0.1; done
 must_be "the status" "$(interrupt node1 "$job" 'test -s in.out' TERM)" 143
 must_be "the result" "$(user node2 "touch go; cfs run $job; echo \$? \$(cat in.out)")" "3 1 2 3"
 
+step "a restored job gets the caller's cgroup v2 and processors; a signal to that cgroup saves nothing"
+job="--resume=saved sh -c 'trap \"echo cut short; sleep 1; exit\" TERM; echo runs; until [ -e end ]; do sleep 0.1; done' >unit.out"
+must_be "the status" "$(interrupt node1 "$job" 'test -s unit.out' TERM)" 143
+unit=$(findmnt -nt cgroup2 -o TARGET | head -n 1)$(on node2 sed -n 's/^0:://p' /proc/self/cgroup)/unit
+on node2 sh -c 'mkdir "$1"; echo 0 >"$1/cgroup.procs"; rm /cluster/w/unit.out; shift; exec "$@"' - "$unit" taskset 1 \
+	setpriv --reuid 1234 --regid 1234 --clear-groups env -C /cluster/w bash -c "exec cfs run $job 2>why" &
+eventually 10 "it runs again" user node2 "test ! -e saved/clean-end -a -s unit.out"
+pid=$(on node2 pgrep -of '^sh -c trap')
+on node2 grep -qx "$pid" "$unit/cgroup.procs"
+must_be "its processors" "$(on node2 awk '/^Cpus_allowed_list/ { print $2 }' "/proc/$pid/status")" 0
+on node2 sh -c 'kill $(cat "$1/cgroup.procs") || true' - "$unit"
+! wait $! || fail "the run has succeeded"
+user node2 "grep KillMode why && rm why"
+must_be "the output" "$(user node1 "touch end; cfs run $job; cat unit.out")" runs
+
 step "one directory serves one run at a time"
 job="--resume=saved sh -c 'echo runs; exec sleep 1000' >one.out"
 interrupt node1 "$job" 'test -e stop' TERM >/dev/null &

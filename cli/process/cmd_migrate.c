@@ -28,11 +28,9 @@ static void check_args(struct argp_state *state, struct args *a)
 {
 	if (!a->nr_pids)
 		usage_error(state, "the pid is missing");
-	if (a->flags & GOTO_CANCEL && (a->flags != GOTO_CANCEL || a->force))
+	if (a->flags & GOTO_CANCEL && (a->flags != GOTO_CANCEL || a->force || a->json))
 		usage_error(state, "--cancel cannot be combined with other options");
-	if (a->json && !(a->flags & GOTO_DRY))
-		usage_error(state, "--json needs --dry-run");
-	if (a->force && a->flags)
+	if (a->force && (a->flags || a->json))
 		usage_error(state, "--force cannot be combined with other options");
 	if (a->flags & GOTO_CANCEL)
 		return;
@@ -146,9 +144,15 @@ static int migrate_one(const struct args *a, int index, uint32_t pid, json_t *re
 	int sock;
 
 	name_move(a, index, title, sizeof(title));
+	if (a->json && !is_dry)
+		w.line = json_pack("{sI ss}", "pid", (json_int_t)pid, "node",
+				   ESCAPED_PATH(a->node));
 	sock = order_ask(&conf, &answer);
 	if (sock >= 0)
 		close(sock);
+	if (w.line)
+		move_wait_print_line(&w,
+				     json_pack("{ss}", "phase", answer.error ? "failed" : "done"));
 	if (results)
 		json_array_append_new(results, dry_run_json(pid, a->node, &w, &answer));
 	else if (answer.error && *answer.reason)
@@ -164,6 +168,7 @@ static int migrate_one(const struct args *a, int index, uint32_t pid, json_t *re
 		print_error("cfs migrate: %u has moved, but %s\n", pid, answer.reason);
 	if (!answer.error && *answer.drained_node)
 		print_error("cfs migrate: warning: %s " DRAINED_WARNING "\n", answer.drained_node);
+	json_decref(w.line);
 	json_decref(w.depends);
 	return answer.error;
 }
@@ -193,7 +198,8 @@ int cmd_migrate(int argc, char **argv)
 		  "or what "
 		  "it would still need from other nodes",
 		  0 },
-		{ "json", 'j', NULL, 0, "With --dry-run: as JSON", .flag = &a.json },
+		{ "json", 'j', NULL, 0, "Print the progress, or a dry run's result, as JSON",
+		  .flag = &a.json },
 		{ "lazy", 'l', NULL, 0,
 		  "Resume the process at once, and fetch its memory afterwards. Until that is done "
 		  "it dies "
@@ -226,7 +232,7 @@ int cmd_migrate(int argc, char **argv)
 			return EXIT_USAGE;
 	if (!a.force && !(a.flags & (GOTO_DRY | GOTO_CANCEL)))
 		move_wait_catch_interrupt();
-	results = a.json ? json_array() : NULL;
+	results = a.json && a.flags & GOTO_DRY ? json_array() : NULL;
 	for (i = 0; i < a.nr_pids && !move_wait_was_interrupted(); i++)
 		has_failed |= run_one(&a, i, results) != 0;
 	if (i < a.nr_pids)

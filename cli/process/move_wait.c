@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 
 #include "cli/lib/bar.h"
+#include "cli/lib/json.h"
 #include "common/bytes.h"
 #include "common/clock.h"
 #include "common/escape.h"
@@ -49,6 +50,15 @@ void move_wait_exit_interrupted(void)
 	exit(128 + SIGINT);
 }
 
+void move_wait_print_line(const struct move_wait *w, json_t *fields)
+{
+	json_auto_t *line = json_copy(w->line);
+
+	json_object_update_new(line, fields);
+	cli_print_json_as(line, 0);
+	fflush(stdout);
+}
+
 static void show_progress(const struct move_wait *w, const struct goto_news *news)
 {
 	static const struct {
@@ -61,6 +71,12 @@ static void show_progress(const struct move_wait *w, const struct goto_news *new
 
 	if (!strcmp(news->phase, "none") || !w->title || was_interrupted)
 		return;
+	if (w->line) {
+		move_wait_print_line(w, json_pack("{ss sI sI}", "phase", news->phase, "sent",
+						  (json_int_t)news->sent, "left",
+						  (json_int_t)news->left));
+		return;
+	}
 	if (!strcmp(news->phase, "precopy"))
 		snprintf(note, sizeof(note), "round %u", news->round);
 	for (size_t i = 0; i < ARRAY_LEN(notes); i++)
@@ -136,7 +152,7 @@ void move_wait(void *ctx, int sock)
 			has_cancelled = true;
 		}
 		nr_ready = poll(&from_deputy, 1, BAR_INTERVAL_MS);
-		if (!nr_ready && w->title && bar_is_wanted())
+		if (!nr_ready && w->title && (w->line || bar_is_wanted()))
 			request(sock, GOTO_REQUEST_PROGRESS);
 	} while (nr_ready <= 0 || read_news(w, sock));
 	bar_clear();

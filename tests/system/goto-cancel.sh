@@ -144,10 +144,12 @@ open("/tmp/filled", "w").close()
 time.sleep(1000)')
 eventually 30 "the process has filled its memory" on node1 test -e /tmp/filled
 on node1 tc qdisc add dev eth0 root tbf rate 4mbit burst 64k latency 50ms
-start_caller node1 "exec cfs migrate $pid_of_user node3"
+start_caller node1 "exec cfs migrate --json $pid_of_user node3"
+eventually 30 "--json prints the bytes" on node1 grep -Eq '"sent": [1-9][0-9]*, "left": [1-9]' /tmp/said
 eventually 30 "the move has begun" as_nobody node1 grep -Eq '^sent [1-9]' "/cluster/proc/$pid_of_user/progress"
 as_nobody node1 cfs migrate --cancel "$pid_of_user"
 wait "$caller" && fail "the cancelled command has succeeded"
+must_contain "$(on node1 cat /tmp/said)" "{\"pid\": $pid_of_user, \"node\": \"node3\", \"phase\": \"failed\"}"
 on node1 tc qdisc del dev eth0 root
 must_be "the process's node" "$(on node1 cat "/cluster/proc/$pid_of_user/where")" node1
 

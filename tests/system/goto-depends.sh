@@ -85,7 +85,7 @@ done
 step "a process that cannot move"
 must_be "its dry run" "$({ dry_run 'r[0]["can_move"], r[0]["reasons"][0].split()[0], r[0]["depends"]' 1 node2 || true; })" "False init None"
 must_fail "init process 1" on node1 cfs migrate --dry-run 1 node2
-must_fail "--json needs --dry-run" on node1 cfs migrate --json "$daemon" node2
+must_fail "--force cannot be combined" on node1 cfs migrate --json --force "$daemon" node2
 
 step "a copy of the process's directory has both files, and moves nothing"
 on node2 sh -c "cp -r /cluster/proc/$daemon /tmp/copy 2>/dev/null; test -e /tmp/copy/depends"

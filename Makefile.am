@@ -86,4 +86,5 @@ include migrate/pair/Makemodule.am
 include migrate/pids/Makemodule.am
 include migrate/vm/Makemodule.am
 include shm/Makemodule.am
+include cockpit/Makemodule.am
 include packaging/packages.am

@@ -31,6 +31,7 @@ json_t *health_failed_networks(const struct health_report *r);
 
 /* health_show.c */
 void health_print(const struct health_report *r);
+json_t *health_risk_remedy(const struct config *c, const struct health_risk *risk);
 /* Adds its fields to the object ALL. */
 void health_add_json(const struct health_report *r, json_t *all);
 

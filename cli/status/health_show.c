@@ -243,13 +243,19 @@ static void add_closed(const struct health_report *r, size_t source, size_t targ
 	}
 }
 
+json_t *health_risk_remedy(const struct config *c, const struct health_risk *risk)
+{
+	char buf[REMEDY_LEN];
+
+	return json_string(remedy_text(c, risk, buf));
+}
+
 static json_t *pack_risk(const struct config *c, const struct health_risk *risk)
 {
 	const char *fs = risk->fs ? config_fs_by_id(c, risk->fs)->name : NULL;
-	char buf[REMEDY_LEN];
 
-	return json_pack("{s:s, s:s?, s:s}", "node", node_name_of(c, risk->node), "filesystem", fs,
-			 "remedy", remedy_text(c, risk, buf));
+	return json_pack("{s:s, s:s?, s:o}", "node", node_name_of(c, risk->node), "filesystem", fs,
+			 "remedy", health_risk_remedy(c, risk));
 }
 
 static json_t *pack_unserved(const struct health_report *r)

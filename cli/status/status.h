@@ -47,7 +47,7 @@ struct status {
 	json_t *transports; /* cli/status/transports.h; NULL before status_ask_transports() */
 	struct node_latencies *latencies; /* for each node; NULL before status_ask_latencies() */
 	enum status_verdict verdict;
-	json_t *problems; /* objects with severity, kind and text; the worst come first */
+	json_t *problems; /* objects with severity, kind, text and remedy; the worst come first */
 };
 
 /* status.c. Asks the cluster and judges it. NULL after saying why on stderr ("cfs VERB: ..."). */
@@ -93,5 +93,6 @@ void status_print_space(const struct status *s);
 /* status_jobs.c: the part of the table, and of the JSON, that is about declared jobs. */
 void status_print_jobs(const struct status *s, size_t max_shown);
 json_t *status_jobs_json(const struct status *s);
+json_t *status_job_remedy(const char *name, enum job_phase phase);
 
 #endif

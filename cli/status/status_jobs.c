@@ -6,7 +6,7 @@
 #include "cli/status/status.h"
 #include "common/escape.h"
 
-static json_t *remedy_of(const char *name, enum job_phase phase)
+json_t *status_job_remedy(const char *name, enum job_phase phase)
 {
 	switch (phase) {
 	case PHASE_FAILED:
@@ -29,7 +29,7 @@ static json_t *down_json(const struct config_job *job, const struct job_summary 
 			 job_phase_name(sum->phase), "running", (json_int_t)sum->nr_running,
 			 "wanted", (json_int_t)sum->nr_wanted, "reason",
 			 *sum->why ? ESCAPED_PATH(sum->why) : NULL, "remedy",
-			 remedy_of(job->name, sum->phase));
+			 status_job_remedy(job->name, sum->phase));
 }
 
 json_t *status_jobs_json(const struct status *s)

@@ -6,6 +6,9 @@
 #include "cli/lib/json.h"
 #include "cli/lib/lookup.h"
 #include "cli/status/status.h"
+#include "cluster/config/config_spread.h"
+
+#define READ_SERVER_LOG "Read the log of cfsd on the server."
 
 bool status_node_is_up(const struct status *s, size_t node)
 {
@@ -38,9 +41,11 @@ const char *status_verdict_name(enum status_verdict verdict)
 	return names[verdict];
 }
 
-__attribute__((format(printf, 4, 5))) static void report(struct status *s,
+/* Takes REMEDY, which is whole sentences. */
+__attribute__((format(printf, 5, 6))) static void report(struct status *s,
 							 enum status_verdict severity,
-							 const char *kind, const char *fmt, ...)
+							 const char *kind, json_t *remedy,
+							 const char *fmt, ...)
 {
 	json_t *text;
 	va_list ap;
@@ -48,16 +53,17 @@ __attribute__((format(printf, 4, 5))) static void report(struct status *s,
 	va_start(ap, fmt);
 	text = json_vsprintf(fmt, ap);
 	va_end(ap);
-	json_array_append_new(s->problems,
-			      json_pack("{s:s, s:s, s:o}", "severity",
-					status_verdict_name(severity), "kind", kind, "text", text));
+	json_array_append_new(s->problems, json_pack("{s:s, s:s, s:o, s:o}", "severity",
+						     status_verdict_name(severity), "kind", kind,
+						     "text", text, "remedy", remedy));
 	if (severity > s->verdict)
 		s->verdict = severity;
 }
 
-/* Takes WHAT. A node has many data volumes, so all with one kind of problem share a report. */
+/* Takes REMEDY and WHAT. A node has many data volumes, so all with one kind of problem share a
+ * report. */
 static void report_fs(struct status *s, enum status_verdict severity, const char *kind,
-		      const struct config_fs *fs, json_t *what)
+		      json_t *remedy, const struct config_fs *fs, json_t *what)
 {
 	json_t *problem = NULL;
 
@@ -68,7 +74,7 @@ static void report_fs(struct status *s, enum status_verdict severity, const char
 			problem = other;
 	}
 	if (!problem) {
-		report(s, severity, kind, "%s %s %s", fs_noun(fs), fs->name,
+		report(s, severity, kind, json_incref(remedy), "%s %s %s", fs_noun(fs), fs->name,
 		       json_string_value(what));
 		problem = json_array_get(s->problems, json_array_size(s->problems) - 1);
 	}
@@ -77,6 +83,7 @@ static void report_fs(struct status *s, enum status_verdict severity, const char
 
 		field_append(problem, "data_volumes", name);
 	}
+	json_decref(remedy);
 	json_decref(what);
 }
 
@@ -98,18 +105,24 @@ static void count_further_volumes(struct status *s)
 static void judge_service(struct status *s)
 {
 	const struct config *c = s->config;
+	struct outage outage;
 
 	if (!s->quorum) {
-		report(s, STATUS_DOWN, "no_quorum", "this node finds no quorum");
+		report(s, STATUS_DOWN, "no_quorum",
+		       json_string("Start cfsd on the voters that do not answer, or repair their "
+				   "network."),
+		       "this node finds no quorum");
 		return;
 	}
 	if (s->health.is_left_behind)
 		report(s, STATUS_DOWN, "left_behind",
+		       json_string("Start cfsd on those voters. If they are gone for good, this "
+				   "node must join again."),
 		       "this node reaches no majority of the voters that it last knew");
 	for (size_t i = 0; i < c->nr_fs; i++)
-		if (!status_fs_is_served(s, i))
-			report_fs(s, STATUS_DOWN, "not_served", &c->fs[i],
-				  json_string("is not served"));
+		if (outage_find(c, &c->fs[i], s->health.serving[i], &outage))
+			report_fs(s, STATUS_DOWN, "not_served", json_string(outage.remedy),
+				  &c->fs[i], json_string("is not served"));
 }
 
 static void judge_nodes(struct status *s)
@@ -119,13 +132,20 @@ static void judge_nodes(struct status *s)
 
 		/* A node that has never run cfsd may be a machine that only mounts. */
 		if (!status_node_is_up(s, i) && n->state != NODE_NEVERUP)
-			report(s, STATUS_DEGRADED, "node_down", "node %s is not up (%s)", n->name,
-			       status_node_state(s, i));
+			report(s, STATUS_DEGRADED, "node_down",
+			       json_sprintf("Start cfsd there, or repair its network. If it is "
+					    "gone for good, run cfs node remove %s.",
+					    n->name),
+			       "node %s is not up (%s)", n->name, status_node_state(s, i));
 		if (status_node_is_up(s, i) && !site_quorum_allows(n->site_quorum))
-			report(s, STATUS_DEGRADED, "corosync", "node %s may not serve: %s", n->name,
+			report(s, STATUS_DEGRADED, "corosync",
+			       json_string(site_quorum_remedy(n->site_quorum)),
+			       "node %s may not serve: %s", n->name,
 			       site_quorum_reason(n->site_quorum));
 		if (n->disk_full)
-			report(s, STATUS_DEGRADED, "disk_full", "the disk of %s is full", n->name);
+			report(s, STATUS_DEGRADED, "disk_full",
+			       json_string("Delete files in /cluster, or run cfs disk add there."),
+			       "the disk of %s is full", n->name);
 	}
 }
 
@@ -135,7 +155,10 @@ static void judge_tiers(struct status *s)
 	const char *name;
 
 	json_object_foreach(s->tier_problems, name, text)
-		report(s, STATUS_DEGRADED, "tier", "%s", json_string_value(text));
+		report(s, STATUS_DEGRADED, "tier",
+		       json_sprintf("Check the bucket, and the settings in cfs tier show %s.",
+				    name),
+		       "%s", json_string_value(text));
 }
 
 static void judge_spreading(struct status *s)
@@ -144,7 +167,9 @@ static void judge_spreading(struct status *s)
 	size_t i;
 
 	json_array_foreach(s->stuck_moves, i, text)
-		report(s, STATUS_DEGRADED, "spreading", "%s", json_string_value(text));
+		report(s, STATUS_DEGRADED, "spreading",
+		       json_string("Remove the cause; the data then moves by itself."), "%s",
+		       json_string_value(text));
 }
 
 static void judge_disks(struct status *s)
@@ -155,6 +180,7 @@ static void judge_disks(struct status *s)
 	json_array_foreach(s->disks, i, disk)
 		if (*field_text(disk, "error"))
 			report(s, STATUS_DEGRADED, "disk_failed",
+			       json_string("Bring it back, or run cfs disk remove there."),
 			       "the disk %s of %s has failed: %s", field_text(disk, "dir"),
 			       field_text(disk, "node"), field_text(disk, "error"));
 }
@@ -168,23 +194,37 @@ static void judge_replicas(struct status *s)
 		if (!fs->copies || !status_fs_is_served(s, i))
 			continue;
 		if (ready < due)
-			report_fs(s, STATUS_DEGRADED, "replicas", fs,
+			report_fs(s, STATUS_DEGRADED, "replicas",
+				  json_sprintf("Bring back the missing nodes or disks, and wait: "
+					       "cfs fs %s%s shows the progress.",
+					       fs->is_data ? "volumes" : "show ",
+					       fs->is_data ? "" : fs->name),
+				  fs,
 				  json_sprintf("has %zu of %zu replicas up and in sync", ready,
 					       due));
 		if (s->health.serving[i] == SERVING_UNKNOWN && fs->is_data)
-			report_fs(s, STATUS_DEGRADED, "no_answer", fs,
+			report_fs(s, STATUS_DEGRADED, "no_answer", json_string(READ_SERVER_LOG), fs,
 				  json_string("has a server that does not answer"));
 		else if (s->health.serving[i] == SERVING_UNKNOWN)
-			report(s, STATUS_DEGRADED, "no_answer",
+			report(s, STATUS_DEGRADED, "no_answer", json_string(READ_SERVER_LOG),
 			       "the server of filesystem %s does not answer", fs->name);
 	}
+}
+
+static json_t *loss_remedy(const struct config_fs *fs)
+{
+	return json_sprintf("%s Restore what is lost, and then run cfs fs acknowledge-loss %s.",
+			    fs->is_data ? INTEGRITY_FIND_MISSING ". " INTEGRITY_FIND_DAMAGED :
+					  "Check the files.",
+			    fs->is_data ? CONFIG_ALL_VOLUMES : fs->name);
 }
 
 static void judge_losses(struct status *s)
 {
 	for (size_t i = 0; s->integrity && i < s->config->nr_fs; i++)
 		if (s->integrity[i].loss.causes)
-			report_fs(s, STATUS_DEGRADED, "loss", &s->config->fs[i],
+			report_fs(s, STATUS_DEGRADED, "loss", loss_remedy(&s->config->fs[i]),
+				  &s->config->fs[i],
 				  json_string("has a loss of data that is not acknowledged"));
 }
 
@@ -196,7 +236,7 @@ static void judge_unchecked(struct status *s)
 		const struct integrity *it = &s->integrity[i];
 
 		if (it->fs && it->err && it->err != -ENOSYS)
-			report(s, STATUS_DEGRADED, "no_answer",
+			report(s, STATUS_DEGRADED, "no_answer", json_string(READ_SERVER_LOG),
 			       "%s %s cannot be checked for damage, because %s %s",
 			       fs_noun(&s->config->fs[i]), it->name, it->server,
 			       integrity_err_text(it->err));
@@ -207,7 +247,11 @@ static void judge_damage(struct status *s)
 {
 	for (size_t i = 0; s->integrity && i < s->config->nr_fs; i++)
 		if (integrity_is_damaged(&s->integrity[i]))
-			report_fs(s, STATUS_DEGRADED, "damage", &s->config->fs[i],
+			report_fs(s, STATUS_DEGRADED, "damage",
+				  json_sprintf("Run cfs scrub %s, which repairs what it can and "
+					       "lists the other files.",
+					       s->config->fs[i].name),
+				  &s->config->fs[i],
 				  json_string("has damage that is not repaired"));
 }
 
@@ -216,6 +260,7 @@ static void judge_restores(struct status *s)
 	for (size_t i = 0; s->integrity && i < s->config->nr_fs; i++)
 		if (s->integrity[i].snapshots.is_interrupted)
 			report(s, STATUS_DEGRADED, "read_only",
+			       json_string("Repeat the receive or the rollback."),
 			       "filesystem %s is read-only after an interrupted receive or "
 			       "rollback",
 			       s->config->fs[i].name);
@@ -229,6 +274,8 @@ static void judge_links(struct status *s)
 		for (size_t to = 0; to < m->nr_targets; to++)
 			if (health_closed_ports(m, from, to))
 				report(s, STATUS_DEGRADED, "unreachable",
+				       json_string("Check firewalls and routes, and the log of "
+						   "cfsd there."),
 				       "%s cannot connect to all ports of %s",
 				       node_name_of(s->config, m->ids[from]),
 				       node_name_of(s->config, m->ids[to]));
@@ -240,7 +287,9 @@ static void judge_networks(struct status *s)
 	size_t i;
 
 	json_array_foreach(list, i, text)
-		report(s, STATUS_DEGRADED, "network", "%s", json_string_value(text));
+		report(s, STATUS_DEGRADED, "network",
+		       json_string("Check the links and firewalls of that network."), "%s",
+		       json_string_value(text));
 	json_decref(list);
 }
 
@@ -252,6 +301,7 @@ static void judge_votes(struct status *s)
 
 		if (!risk->fs && risk->remedy != REMEDY_JOIN)
 			report(s, STATUS_DEGRADED, "quorum_at_risk",
+			       health_risk_remedy(s->config, risk),
 			       "the quorum would not survive the failure of %s",
 			       node_name_of(s->config, risk->node));
 	}
@@ -266,6 +316,9 @@ static void judge_external(struct status *s)
 		json_object_foreach(json_object_get(shared, "nodes"), node, state) {
 			if (*field_text(state, "drift"))
 				report(s, STATUS_DEGRADED, "drift",
+				       json_sprintf("Run cfs fs show %s for the cause, and repair "
+						    "the mount there.",
+						    fs),
 				       "external filesystem %s is missing or different on %s", fs,
 				       node);
 		}
@@ -277,8 +330,9 @@ static void judge_jobs(struct status *s)
 {
 	for (size_t i = 0; s->jobs && i < s->config->nr_jobs; i++)
 		if (status_job_is_problem(s, i))
-			report(s, STATUS_DEGRADED, "job_down", "job %s is down",
-			       s->config->jobs[i].name);
+			report(s, STATUS_DEGRADED, "job_down",
+			       status_job_remedy(s->config->jobs[i].name, s->jobs[i].phase),
+			       "job %s is down", s->config->jobs[i].name);
 }
 
 void status_judge(struct status *s)

@@ -71,6 +71,9 @@ while read -r name; do
 	[[ $text == *"# TYPE $name "* ]] || fail "the alerts use $name, which does not exist"
 done < <(grep -oE 'cfs_[a-z_]+' "$rules" | sort -u)
 
+step "the Grafana dashboard"
+python3 "$CFS_SRCDIR/tests/lib/dashboard.py" "${rules%/*}/grafana-dashboard.json" "$bin/promtool" <<<"$text"
+
 step "addresses"
 for address in 0 65536 : 10.99.0.1:http '[::1' ''; do
 	must_fail "give PORT" on node1 cfs metrics --listen="$address"

@@ -6,6 +6,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "cli/lib/json.h"
 #include "cli/status/status.h"
 #include "cluster/local/shared.h"
 
@@ -90,6 +91,16 @@ Test(large_status, json_omits_nothing)
 
 	cr_expect_eq(json_array_size(json_object_get(all, "nodes")), NODES);
 	cr_expect_eq(json_array_size(json_object_get(all, "problems")), 1100);
+}
+
+Test(large_status, each_problem_has_a_remedy)
+{
+	const json_t *problem;
+	size_t i;
+
+	cr_expect(strstr(field_text(json_array_get(status.problems, 0), "remedy"), "remove n1001"));
+	json_array_foreach(status.problems, i, problem)
+		cr_assert_str_not_empty(field_text(problem, "remedy"));
 }
 
 Test(large_status, only_the_jobs_of_root_are_problems_and_few_are_listed)

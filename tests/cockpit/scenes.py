@@ -1,0 +1,239 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What users do on the page. The command line confirms the effects. Each scene continues the last."""
+import json
+import os
+import sys
+import time
+
+from selenium.webdriver import Keys
+
+from browser import Browser, labelled
+from nodes import lab, on, start
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.append(f"{HERE}/../lib")
+from bounds import time_bound
+
+MARKUP = "<img src=x>"
+HEALTH, JOBS, FILTER = labelled("Health"), labelled("Jobs"), "[type=search]"
+SUBMIT = "dialog .primary:not([aria-disabled])"
+
+
+def cfs(*words):
+    return json.loads(on("node1", "cfs", *words, "--json"))
+
+
+def tile(node, word):
+    return f'{labelled(node)} .process[title*="{word}"]'
+
+
+def nodes_of(name):
+    return [p["node"] for p in cfs("top")["processes"] if p["name"] == name]
+
+
+def close_dialog(page):
+    page.press(Keys.ESCAPE)
+    page.until("the dialog closes", lambda: not page.count("dialog"))
+
+
+def hold_moves_until_go():
+    on("node1", "sh", "-c", """mkdir -p /etc/cfs/hooks.d/pre-move && cd /etc/cfs/hooks.d/pre-move &&
+        echo 10min >../timeout &&
+        printf '#!/bin/sh\\nuntil [ -e /run/go ]; do sleep 0.1; done\\n' >wait && chmod 755 wait""")
+
+
+def a_user_sees_only_what_cfs_allows(page):
+    start("node1", "bob", MARKUP, f"time.sleep(900) # of-bob {'x' * 300}")
+    start("node1", "root", "of-root", "time.sleep(900)")
+    on("node1", "cfs", "quota", "set", "--fs", "home", "--user", "ada", "1G")
+    page.log_in("bob")
+    page.sees(HEALTH, "healthy")
+    page.sees(JOBS, "clock")
+    page.sees(labelled("Filesystems"), "/home")
+    page.sees(labelled("Quotas"), "user bob")
+    assert "web" not in page.text(JOBS) and "ada" not in page.text(labelled("Quotas"))
+    for name in "Drain node1", "Snapshot home", "Services":
+        assert not page.count(labelled(name)), name
+    page.fill(FILTER, "of-root")
+    page.activate(tile("node1", "of-root"))
+    page.sees("dialog", "only root and its owner may move")
+    assert not page.count(SUBMIT)
+    page.picture("refused")
+    close_dialog(page)
+
+
+def a_user_moves_a_process_by_keyboard(page):
+    page.fill(FILTER, "of-bob")
+    page.sees(tile("node1", "of-bob"), MARKUP)
+    page.until("one is left", lambda: page.count(".process") == 1)
+    page.press(Keys.TAB)
+    graph = page.find(".line").get_attribute("d")
+    page.until("the graph grows", lambda: page.find(".line").get_attribute("d") != graph)
+    page.press(Keys.ENTER)
+    close_dialog(page)
+    assert page.has_focus(tile("node1", "of-bob"))
+    page.press(Keys.ENTER, "node3")
+    page.sees("dialog", "It can move to node3")
+    page.picture("move")
+    page.press(Keys.TAB, Keys.ENTER)
+    page.sees("dialog", f"{MARKUP} now runs on node3")
+    page.sees(labelled("Events"), f"command={MARKUP}")
+    assert not page.count("img") and nodes_of(MARKUP) == ["node3"]
+    close_dialog(page)
+    page.find(tile("node3", "of-bob"))
+
+
+def an_administrator_watches_a_move(page):
+    page.log_in("ada")
+    assert not page.count(labelled("Drain node1"))
+    page.become_administrator()
+    page.sees(labelled("Services"), "10.99.0.80")
+    page.fill(FILTER, "of-root")
+    page.activate(tile("node1", "of-root"))
+    page.click("option[value=node2]")
+    page.sees("dialog", "It can move to node2")
+    hold_moves_until_go()
+    page.click(SUBMIT)
+    page.sees("dialog", "Checking both nodes")
+    page.picture("progress")
+    page.click(labelled("Cancel the move"))
+    page.sees("dialog [role=alert]", "cancelled")
+    page.click(SUBMIT)
+    close_dialog(page)
+    on("node1", "touch", "/run/go")
+    page.sees("aside", "of-root now runs on node2")
+    assert nodes_of("of-root") == ["node2"]
+    page.click(labelled("Dismiss message"))
+    page.fill(FILTER, "")
+
+
+def a_snapshot_is_taken(page):
+    page.activate(labelled("Snapshot home"))
+    page.sees("dialog table", "monday")
+    page.fill("dialog input", f"--help /{MARKUP}\n")
+    page.sees("dialog", "Cannot take a snapshot")
+    page.picture("snapshot")
+    page.fill("dialog input", "tuesday\n")
+    page.sees("dialog table", "tuesday")
+    snapshots = cfs("snapshot", "list", "home")["filesystems"][0]["snapshots"]
+    assert [s["name"] for s in snapshots] == ["monday", "tuesday"]
+    close_dialog(page)
+
+
+def a_job_is_stopped_started_and_read(page):
+    page.activate(labelled("Stop bob/clock"))
+    page.find(labelled("Start bob/clock"))
+    assert cfs("job", "show", "bob/clock")["state"] == "stopped"
+    page.activate(labelled("Start bob/clock"))
+    page.until("the job runs", lambda: cfs("job", "show", "bob/clock")["state"] == "running")
+    on("node1", "cfs", "job", "add", "odd", "--", "printf", f"\\377{MARKUP}\\n")
+    page.activate(labelled("Log root/odd"))
+    page.sees("dialog", f"\ufffd{MARKUP}")
+    assert not page.count("img")
+    close_dialog(page)
+    page.until("the log is not followed", lambda: "job logs" not in on("node1", "ps", "-eo", "args"))
+
+
+def it_fits_a_phone_in_dark_mode(page):
+    background = "return parseInt(getComputedStyle(document.body).backgroundColor.slice(4))"
+    assert page.js(background) > 200
+    page.prefer("dark")
+    page.resize(375, 4400)
+    page.until("dark and narrow", lambda: page.js(background) < 50 and page.js("return innerWidth") == 375)
+    page.picture("phone")
+    page.fill(FILTER, "of-bob")
+    page.activate(tile("node3", "of-bob"))
+    assert not page.js("""return [...document.querySelectorAll('html, .card, .node, dialog')]
+        .filter(e => e.scrollWidth > e.clientWidth || e.offsetWidth > 375).map(e => e.innerText)""")
+    close_dialog(page)
+    page.fill(FILTER, "")
+    page.resize(1440, 1800)
+
+
+def a_node_is_drained_after_a_preview(page):
+    page.activate(labelled("Drain node3"))
+    page.sees("dialog", "Nothing has changed yet")
+    page.sees("dialog pre", MARKUP)
+    page.picture("drain")
+    assert cfs("status")["nodes"][2]["use"] == "stores"
+    page.click(SUBMIT)
+    page.sees("dialog .notice", "node3 is drained")
+    assert cfs("status")["nodes"][2]["use"] == "drained" and nodes_of(MARKUP) in (["node1"], ["node2"])
+    close_dialog(page)
+    page.activate(labelled("Undrain node3"))
+    page.find(labelled("Drain node3"))
+
+
+def a_node_dies_and_returns(page):
+    lab("crash", "node3")
+    page.sees(HEALTH, "node node3 is not up")
+    page.sees(HEALTH, "cfs node remove node3")
+    page.sees(labelled("node3"), "down")
+    page.picture("degraded")
+    lab("start", "node3")
+    page.sees(HEALTH, "3 of 3 nodes up")
+    page.sees(HEALTH, "healthy")
+    page.prefer("light")
+
+
+def a_command_hangs_and_dies(page):
+    pid = page.until("cfs top runs", lambda: on("node1", "sh", "-c", "pgrep -of '^cfs top' || true"))
+    on("node1", "kill", "-STOP", pid)
+    page.sees(labelled("Nodes and processes"), "cfs top has not answered")
+    on("node1", "kill", "-KILL", pid)
+    page.until("it runs again", lambda: not page.count(".stale"))
+
+
+def the_cluster_does_not_answer(page):
+    for node in "node1", "node2", "node3":
+        on(node, "sh", "-c", "kill -STOP $(pgrep -x cfsd)")
+    page.sees(HEALTH, "The cluster does not answer")
+    page.sees(labelled("Nodes and processes"), "out of date")
+    assert "healthy" not in page.text(HEALTH)
+    page.picture("silent")
+    for node in "node1", "node2", "node3":
+        on(node, "sh", "-c", "kill -CONT $(pgrep -x cfsd)")
+    page.until("all is current", lambda: "nodes up" in page.text(HEALTH) and not page.count(".stale"))
+
+
+def a_large_cluster_makes_a_small_document(page):
+    on("node1", "sh", "-c", 'cfs=$(command -v cfs); install -D $cfs /run/real/cfs && mount --bind "$0" $cfs',
+       f"{HERE}/large_cfs.py")
+    page.driver.refresh()
+    page.enter_page()
+    page.sees(HEALTH, "99 of 100 nodes up")
+    assert page.text(".node h3") == "node77" and page.count("*") < 2000
+    page.picture("large")
+    for shown in 48, 100:
+        page.activate('[aria-label$="more nodes"]')
+        page.until(f"{shown} nodes", lambda: page.count(".node") == shown)
+    time_bound("milliseconds to filter 5,000 processes and draw 100 nodes", page.js("""
+        const start = performance.now();
+        arguments[0].value = "task";
+        arguments[0].dispatchEvent(new Event("input"));
+        await new Promise(drawn => requestAnimationFrame(() => setTimeout(drawn)));
+        return performance.now() - start""", page.find(FILTER)), 200)
+    page.fill(FILTER, "task-4999")
+    page.until("one is left", lambda: page.count(".process") == page.count(tile("node100", "task-4999")) == 1)
+
+
+SCENES = [
+    a_user_sees_only_what_cfs_allows,
+    a_user_moves_a_process_by_keyboard,
+    an_administrator_watches_a_move,
+    a_snapshot_is_taken,
+    a_job_is_stopped_started_and_read,
+    it_fits_a_phone_in_dark_mode,
+    a_node_is_drained_after_a_preview,
+    a_command_hangs_and_dies,
+    a_node_dies_and_returns,
+    the_cluster_does_not_answer,
+    a_large_cluster_makes_a_small_document,
+]
+
+with Browser() as browser:
+    for scene in SCENES:
+        print(time.strftime("%T"), scene.__name__.replace("_", " "))
+        scene(browser)
+        errors = browser.errors()
+        assert not errors, errors

@@ -1,0 +1,26 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Takes the picture for the manual, of a lab with some work."""
+import time
+
+from browser import Browser, labelled
+from nodes import start
+
+WORK = """
+memory = b'x' * ({mib} << 20)
+for _ in range(600):
+    end = time.process_time() + {busy_s}
+    while time.process_time() < end: pass
+    with open('/cluster/home/bob/log', 'a') as log: log.write('step'); log.flush(); os.fsync(log)
+    time.sleep(0.5)
+"""
+
+with Browser() as page:
+    page.resize(1440, 1130)
+    page.log_in("ada")
+    page.become_administrator()
+    for node, name, mib, busy_s in [("node1", "analyze", 90, 0.01), ("node2", "simulate", 400, 0.15),
+                                    ("node3", "render", 250, 0.1), ("node1", "simulate", 400, 0.2)]:
+        start(node, "bob", name, WORK.format(mib=mib, busy_s=busy_s))
+        time.sleep(16)
+    page.sees(labelled("Health"), "healthy")
+    page.picture("cockpit")

@@ -18,7 +18,7 @@ deb=$(build_package 1)
 lintian --fail-on error "$deb"
 files=$(dpkg-deb --fsys-tarfile "$deb" | tar -t | cut -c 2-)
 for file in /libexec/cfs/criu /systemd/system/cfsd.service /systemd/system/cfs-jobs.service /systemd/system/cfs-away.service /man1/cfs.1.gz \
-	/libexec/cfs/openssi/onnode /share/cfs/openssi.sh /man1/cfs-top.1.gz \
+	/libexec/cfs/openssi/onnode /share/cfs/openssi.sh /share/cfs/grafana-dashboard.json /man1/cfs-top.1.gz \
 	/libcfs-shm.so.1 /libcfs-shm.so /pkgconfig/cfs-shm.pc /include/cfs-shm.h /man3/libcfs-shm.3.gz \
 	/bash-completion/completions/cfs /zsh/vendor-completions/_cfs /fish/vendor_completions.d/cfs.fish \
 	/doc/cfs/copyright /doc/cfs/docs/install.md /doc/cfs/bundled-versions; do

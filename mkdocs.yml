@@ -26,6 +26,7 @@ nav:
       - Networking: networking.md
       - Declared jobs: jobs.md
       - Jobs that restart: restarts.md
+      - Slurm: slurm.md
       - Process pairs: pairs.md
       - Virtual machines: virtual-machines.md
       - Shared memory: shared-memory.md
@@ -41,6 +42,7 @@ nav:
       - arm64: arm64.md
       - Corosync: corosync.md
       - Monitoring: monitoring.md
+      - Cockpit: cockpit.md
       - Snapshots: snapshots.md
       - Disks: disks.md
       - Spreading: spreading.md
@@ -71,6 +73,7 @@ nav:
       - Addresses of jobs: design/addresses.md
       - Declared jobs: design/declared-jobs.md
       - Restarting jobs: design/restarts.md
+      - Jobs that resume: design/resume.md
       - Process pairs: design/pairs.md
       - Undo logs: design/undo.md
       - Snapshots: design/snapshots.md

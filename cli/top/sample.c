@@ -174,13 +174,15 @@ static json_t *user_name(const struct reader *rd, uid_t uid)
 }
 
 /* The file cgroup comes with the listing, while "where" costs a request for each process. */
-static int read_location(int proc, const char *pid, char ret_node[CONFIG_NAME_MAX + 1])
+static int read_location(int proc, const char *pid, char ret_node[CONFIG_NAME_MAX + 1],
+			 bool *ret_is_job)
 {
 	static const char prefix[] = ":/lxc/";
-	char cgroup[256];
+	char cgroup[4096];
 	const char *name;
 
 	cluster_proc_read(proc, cgroup, sizeof(cgroup), "%s/cgroup", pid);
+	*ret_is_job = strstr(cgroup, "/cfs-jobs.service/") != NULL;
 	name = strstr(cgroup, prefix);
 	if (!name)
 		return cluster_proc_read(proc, ret_node, CONFIG_NAME_MAX + 1, "%s/where", pid);
@@ -203,17 +205,31 @@ static json_t *read_command(int proc, const char *pid, const char *name)
 	return escaped_string(line);
 }
 
+/*
+ * To ask a process whether it waits costs a request, and only jobs can wait. A job lacks its cgroup
+ * where cfs-jobs.service does not run, so other processes are asked too, while that is cheap.
+ */
+static bool can_afford_question(const struct reader *rd)
+{
+	enum { PROCESSES_MAX = 256, ELAPSED_MAX_MS = 2000 };
+
+	return json_array_size(json_object_get(rd->sample, "processes")) < PROCESSES_MAX &&
+	       monotonic_ms() - field_count(rd->sample, "monotonic_ms") < ELAPSED_MAX_MS;
+}
+
 /* Only a sleeping process can wait for its home node, and only while some node does not answer. */
-static void read_awaited_node(const struct reader *rd, const char *pid, json_t *row)
+static void read_awaited_node(const struct reader *rd, const char *pid, bool is_job, json_t *row)
 {
 	char progress[512], from[CONFIG_NAME_MAX + 1];
 	bool all_answer = true;
 	const char *name;
 	json_t *node;
 
+	json_object_set_new(row, "waits_for", json_null());
+	if (!is_job && !can_afford_question(rd))
+		return;
 	json_object_foreach(rd->nodes, name, node)
 		all_answer &= json_is_true(json_object_get(node, "ok"));
-	json_object_set_new(row, "waits_for", json_null());
 	if (all_answer || !(field_is(row, "state", "S") || field_is(row, "state", "D")) ||
 	    cluster_proc_read(rd->proc, progress, sizeof(progress), "%s/progress", pid) <= 0 ||
 	    sscanf(progress, "phase wait from %63s", from) != 1)
@@ -233,8 +249,10 @@ static int read_process(const struct reader *rd, const char *pid)
 	int64_t f[NR_FIELDS] = { 0 };
 	json_t *row, *node;
 	struct stat st;
+	bool is_job = false;
 	double age_s;
-	int r = fstatat(rd->proc, pid, &st, 0) < 0 ? -errno : read_location(rd->proc, pid, where);
+	int r = fstatat(rd->proc, pid, &st, 0) < 0 ? -errno :
+						     read_location(rd->proc, pid, where, &is_job);
 
 	if (r >= 0)
 		r = cluster_proc_read(rd->proc, stat, sizeof(stat), "%s/stat", pid);
@@ -251,7 +269,7 @@ static int read_process(const struct reader *rd, const char *pid)
 			"cpu_percent", "cpu_seconds",
 			(double)(f[UTIME] + f[STIME]) / rd->ticks_per_s, "age_seconds",
 			age_s > 0 ? age_s : 0);
-	read_awaited_node(rd, pid, row);
+	read_awaited_node(rd, pid, is_job, row);
 	set_integer(row, "ppid", f[PPID]);
 	set_integer(row, "uid", st.st_uid);
 	set_integer(row, "nice", f[NICE]);

@@ -7,6 +7,7 @@
 . "$CFS_SRCDIR/tests/lib/driven.sh"
 requires_lab
 requires_program python3
+requires_program strace
 trap lab_cleanup EXIT
 lab up 3
 user=(setpriv --reuid 1000 --regid 1000 --clear-groups)
@@ -58,6 +59,13 @@ eventually 60 "the job waits" waits
 on node2 sh -c "echo USR1 >/cluster/proc/$(cpid)/signal"
 must_fail "waiting: the job waits for" on node2 cfs migrate "$(cpid)" node3
 on node2 ls -lL "/cluster/proc/$(cpid)/fd" >/dev/null 2>&1 || [[ $? -le 2 ]] || fail "its descriptors cannot be listed"
+
+step "cfs top shows that, without asking each of many processes"
+on node2 sh -c 'for _ in $(seq 600); do sleep 601 </dev/null >/dev/null 2>&1 & done'
+top_shows_wait() { [[ $(on node2 strace -e trace=openat -o /run/opens cfs top --json) == *'"waits_for": "node1"'* ]]; }
+eventually 30 "cfs top shows the wait" top_shows_wait
+(($(on node2 grep -c /progress /run/opens) < 600)) || fail "two samples have asked most processes"
+on node2 pkill -fx 'sleep 601'
 
 step "a job that waits can be killed, with a changed mapping too"
 drive killed

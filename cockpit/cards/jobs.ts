@@ -27,7 +27,9 @@ function buttons(job: Job) {
 }
 
 export function jobsCard() {
-	return card("Jobs", cluster.jobs, ({ jobs }) =>
+	const { value, error } = cluster.jobs;
+	const doubt = value?.quorum === false ? "The cluster has no quorum." : "";
+	return card("Jobs", { value, error: error || doubt }, ({ jobs }) =>
 		table("declared jobs", [...jobs].sort(downFirst), fullName, {
 			Name: (job) => [job.name, note(job.owner)],
 			State: (job) => [badge(toneOf(job), job.state), note(job.reason)],

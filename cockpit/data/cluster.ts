@@ -21,7 +21,7 @@ export const cluster = {
 	events: new Feed<ClusterEvent[]>(["events", "--follow", "--json"]),
 	filesystems: new Feed<Filesystem[]>(["fs", "list", "--json"]),
 	quotas: new Feed<Quota[]>(["quota", "report", "--json"]),
-	jobs: new Feed<{ jobs: Job[] }>(["job", "list", "--json"]),
+	jobs: new Feed<{ quorum: boolean; jobs: Job[] }>(["job", "list", "--json"]),
 	services: new Feed<{ services: Service[] }>(["service", "list", "--json"]),
 };
 

@@ -36,9 +36,9 @@ export class Feed<T> {
 				this.wake = resolve;
 			});
 			this.expectAnswer();
-			const { value, message } = await ask<T>(this.args);
+			const { ok, value, message } = await ask<T>(this.args);
 			if (value === undefined) this.fail(message);
-			else this.set(value);
+			else this.set(value, ok ? "" : message);
 			await Promise.all([sleep(MIN_PAUSE_MS), Promise.race([woken, sleep(intervalMs)])]);
 		}
 	}

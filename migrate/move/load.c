@@ -328,6 +328,10 @@ static int put_back_files(struct load *l)
 	while (!r && (r = saved_next_message(&rd, MSG_move_file, &f)) > 0) {
 		uint64_t ino = 0;
 
+		if (f.nr < l->req->kept.len && ((const uint8_t *)l->req->kept.p)[f.nr]) {
+			r = 0;
+			continue;
+		}
 		r = put_back_file(l, &f, root, &ino);
 		if (!r)
 			exchange_inode(&restore, f.move, ino);

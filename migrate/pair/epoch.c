@@ -23,7 +23,7 @@
 #include "migrate/pair/replica.h"
 #include "migrate/pair/upload.h"
 #include "migrate/pair/undo.h"
-#include "migrate/pair/written.h"
+#include "migrate/move/written.h"
 
 enum {
 	READ_AHEAD = 4 << 20, /* bytes of a running job's pages that wait here */

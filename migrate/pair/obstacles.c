@@ -13,7 +13,7 @@
 #include "common/escape.h"
 #include "migrate/net/inet_sockets.h"
 #include "migrate/files/homefs/homefs.h"
-#include "migrate/pair/written.h"
+#include "migrate/move/written.h"
 #include "migrate/plan/files.h"
 #include "migrate/plan/nscd.h"
 #include "migrate/plan/replaced.h"

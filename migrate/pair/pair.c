@@ -15,7 +15,7 @@
 #include "migrate/pair/notice.h"
 #include "migrate/pair/sweep.h"
 #include "migrate/pair/term.h"
-#include "migrate/pair/written.h"
+#include "migrate/move/written.h"
 #include "wire/text.h"
 
 enum {

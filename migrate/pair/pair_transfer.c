@@ -13,7 +13,7 @@
 #include "migrate/pair/epoch.h"
 #include "migrate/pair/pair.h"
 #include "migrate/pair/standby.h"
-#include "migrate/pair/written.h"
+#include "migrate/move/written.h"
 
 #define LATE_IMAGE "cfs-pair-late.img" /* exists if pair_is_late() */
 

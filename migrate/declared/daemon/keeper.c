@@ -17,7 +17,7 @@
 #include "migrate/move/source_state.h"
 #include "migrate/move/target_state.h"
 #include "migrate/pair/pair.h"
-#include "migrate/pair/written.h"
+#include "migrate/move/written.h"
 #include "migrate/start/start.h"
 #include "migrate/vm/vm.h"
 

@@ -3,12 +3,23 @@
 #include "migrate/files/daemon/dirs.h"
 #include "migrate/files/daemon/guest_home.h"
 #include "migrate/move/source_state.h"
+#include "migrate/move/written.h"
 
 static void stay(struct source *s)
 {
 	source_dirs_thaw(s);
 	if (s->p.dry)
 		source_warnings_tell(s);
+}
+
+/* A batch job shares /tmp with its user's other jobs, so new files there need not be its own. */
+static void stopped(struct source *s)
+{
+	const struct guest *g = s->p.guest;
+
+	source_dirs_thaw(s);
+	if (s->p.kind == SOURCE_CHECKPOINT && g && g->caller.pid && !g->job.moves)
+		written_save(s);
 }
 
 const struct transfer dirs_transfer = {
@@ -19,7 +30,7 @@ const struct transfer dirs_transfer = {
 	.source_stage = { [SOURCE_STAGE_CHECK] = source_dirs_check,
 			  [SOURCE_STAGE_PREPARE] = source_dirs_prepare,
 			  [SOURCE_STAGE_PAUSE] = source_dirs_await_commit,
-			  [SOURCE_STAGE_STOPPED] = source_dirs_thaw },
+			  [SOURCE_STAGE_STOPPED] = stopped },
 	.check_files = source_private_check,
 	.pack_files = source_private_pack,
 	.committed = source_warnings_tell,

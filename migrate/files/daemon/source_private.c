@@ -16,11 +16,13 @@
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/nsec.h"
+#include "common/text_file.h"
 #include "migrate/files/homefs/homefs.h"
 #include "migrate/files/watch/watches.h"
 #include "migrate/files/daemon/dirs.h"
 #include "migrate/files/overlay/logs.h"
 #include "migrate/files/stale_copies.h"
+#include "migrate/move/written.h"
 #include "migrate/process/rights.h"
 #include "migrate/move/load.h"
 #include "migrate/move/source_state.h"
@@ -42,8 +44,11 @@ struct choice {
 	struct private_file *layers, *files; /* what goes along of its layers, and of ROOT */
 	struct private_file *wanted; /* what the target copies from home */
 	struct private_file *places; /* the directories that it holds, or has a file in */
+	char *written; /* of written_load(); NULL: the dates must tell what it has made */
+	size_t written_len;
 	uint64_t bytes, max;
 	bool is_first; /* round: what must go along */
+	bool needs_all; /* that it has made, because it goes on without this node */
 	bool has_all;  /* of the directory at hand */
 };
 
@@ -53,6 +58,7 @@ static void choice_release(struct choice *c)
 	private_clear(&c->files);
 	private_clear(&c->wanted);
 	private_clear(&c->places);
+	free(c->written);
 	cleanup_close_p(&c->root);
 }
 
@@ -148,6 +154,14 @@ static bool is_born(const struct choice *c, int dir, const char *name)
 	       (st.stx_mask & STATX_BTIME && nsec_of((struct timespec){ st.stx_btime.tv_sec, st.stx_btime.tv_nsec }) >= c->since);
 }
 
+static bool may_have_made(const struct choice *c, const char *name, const char *path)
+{
+	for (size_t at = 0; at < c->written_len; at += strlen(c->written + at) + 1)
+		if (c->written[at] && (path_is_within(c->written + at + 1, path) || path_is_within(path, c->written + at + 1)))
+			return true;
+	return !c->written || !strncmp(name, REMAP, strlen(REMAP));
+}
+
 static int choose_if_born(void *ctx, int dir, const char *name, const char *path)
 {
 	struct choice *c = ctx;
@@ -155,9 +169,14 @@ static int choose_if_born(void *ctx, int dir, const char *name, const char *path
 
 	if (is_chosen(c, path))
 		return 0;
-	if (is_born(c, dir, name) && !private_stat(dir, name, path, &v) && c->bytes + cost_of(&v.f) <= PRIVATE_MAX &&
-	    (S_ISREG(v.f.mode) || S_ISDIR(v.f.mode) || S_ISLNK(v.f.mode) || S_ISFIFO(v.f.mode)))
-		return choose(c, path);
+	if (is_born(c, dir, name) && may_have_made(c, name, path) && !private_stat(dir, name, path, &v) &&
+	    (S_ISREG(v.f.mode) || S_ISDIR(v.f.mode) || S_ISLNK(v.f.mode) || S_ISFIFO(v.f.mode))) {
+		if (c->bytes + cost_of(&v.f) <= (c->needs_all ? c->max : PRIVATE_MAX))
+			return choose(c, path);
+		if (c->needs_all)
+			reasons_add(c->reasons, "local-file /%s: together with the other private files it is more than %u MB: put it on /cluster",
+				    path, (unsigned)(c->max >> 20));
+	}
 	c->has_all = false;
 	return 0;
 }
@@ -293,6 +312,8 @@ static int choose_all(struct choice *c, struct source *s, struct reasons *reason
 	*c = (struct choice){
 		.s = s, .dirs = dirs, .reasons = reasons, .root = private_root(s->p.root), .since = begin_of(&s->tree), .max = s->p.kind == SOURCE_CHECKPOINT ? SAVED_MAX : PRIVATE_MAX
 	};
+	if (s->p.kind == SOURCE_CHECKPOINT && *s->images_path)
+		c->needs_all = !written_load(s->images_path, &c->written, &c->written_len) || s->p.save_ends;
 	source_devs(s, s->as_copies, &c->devs);
 	r = c->root < 0 ? c->root : rights_of_user(s->p.root, &c->user);
 	/* It may have begun a program that made it root since its user asked, and its children would have root's rights at home. */

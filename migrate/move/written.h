@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Asks cfs-job about the files outside CFS that its job has written (migrate/job/job_written.h). */
-#ifndef CFS_MIGRATE_PAIR_WRITTEN_H
-#define CFS_MIGRATE_PAIR_WRITTEN_H
+#ifndef CFS_MIGRATE_MOVE_WRITTEN_H
+#define CFS_MIGRATE_MOVE_WRITTEN_H
 
 #include "migrate/guest/guest.h"
 
@@ -16,6 +16,8 @@ void written_describe(const char *path, char ret_reason[REASON_MAX]);
 void written_explain(int status, const struct job_packet *rep, char ret_reason[REASON_MAX]);
 /* A job that moves keeps its local files, so the list moves too. */
 void written_save(struct source *s);
+/* What written_save() has stored: paths that end in NUL, to be freed. 0 or -errno. */
+int written_load(const char *images_path, char **ret_paths, size_t *ret_len);
 void written_restore(const struct target *t);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "migrate/pair/written.h"
+#include "migrate/move/written.h"
 
 #include <errno.h>
 #include <string.h>
@@ -63,7 +63,7 @@ static void listed(void *ctx, int status, const struct job_packet *rep, int fd)
 
 	(void)fd;
 	if (r)
-		source_fail(s, r, "cannot save the pairing of the job: %s", strerror(-r));
+		source_fail(s, r, "cannot list the job's local files: %s", strerror(-r));
 	source_stage_release(s);
 }
 
@@ -73,11 +73,16 @@ void written_save(struct source *s)
 	guest_ask(s->p.guest, JOB_PAIR_WRITTEN, NULL, -1, listed, s);
 }
 
+int written_load(const char *images_path, char **ret_paths, size_t *ret_len)
+{
+	return file_load(images_path, WRITTEN_IMAGE, JOB_STREAM_CHUNK, ret_paths, ret_len);
+}
+
 void written_restore(const struct target *t)
 {
 	_cleanup_free_ char *paths = NULL;
 	size_t len;
 
-	if (!file_load(t->images_path, WRITTEN_IMAGE, JOB_STREAM_CHUNK, &paths, &len))
+	if (!written_load(t->images_path, &paths, &len))
 		watch(t->guest, paths, len);
 }

@@ -73,6 +73,8 @@ static void check_resume(struct argp_state *state, const struct args *a)
 		usage_error(state, "--resume runs a plain job on this node: leave out --node, --balance, --tty, --pair, --restart, --ip and --vm");
 	if (!a->resume.dir && strchr(*a->command, '/') && !stat(*a->command, &st) && S_ISDIR(st.st_mode))
 		usage_error(state, "%s is no command: give the directory as --resume=%s", *a->command, *a->command);
+	if (!strcmp(basename(*a->command), "srun"))
+		usage_error(state, "--resume cannot save what srun starts: write srun cfs run --resume COMMAND");
 	if (a->resume.dir ? !*a->resume.dir : !getenv("SLURM_JOB_ID"))
 		usage_error(state, "--resume has no directory for its checkpoints: give --resume=DIR, or run it in a Slurm job");
 }

@@ -13,6 +13,7 @@
 #include "cli/process/order.h"
 #include "cli/process/run_spec.h"
 #include "cli/resume/later_files.h"
+#include "cli/resume/open_files.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/file.h"
@@ -103,25 +104,30 @@ static int become_stub(const struct resume_options *o, const struct resume_dir *
 	static struct run_spec spec;
 	const char *checkpoint = resume_dir_checkpoint(d);
 	/* The lock shows that the saved process has ended, and another may have its pid. */
-	const struct msg_job_load_req load = { .dir = PATH_JOIN(d->path, checkpoint ?: ""),
-					       .node = "",
-					       .force = true };
+	struct msg_job_load_req load = { .dir = PATH_JOIN(d->path, checkpoint ?: ""),
+					 .node = "",
+					 .force = true };
 	const struct order_conf conf = { .verb = "run",
 					 .type = checkpoint ? MSG_job_load : MSG_job_start,
 					 .request = checkpoint ? (const void *)&load : &spec.start,
+					 .level = ORDER_BOUND_LEVEL,
 					 .flags = ORDER_BOUND,
 					 .show_pid = o->show_pid,
 					 .started = tell_start,
 					 .ctx = &started };
-	const int r = checkpoint ? 0 : describe(&spec, o->command, d);
+	const bool ended_cleanly = resume_dir_take_clean_end(d);
+	static struct wire_writer kept;
+	const int r = checkpoint ? open_files_prepare(d, checkpoint, ended_cleanly, &kept) :
+				   describe(&spec, o->command, d);
 
 	if (r) {
-		print_error("cfs run: cannot keep the job's input and output in %s: %s\n", d->path,
+		print_error("cfs run: cannot prepare the job's files in %s: %s\n", d->path,
 			    strerror(-r));
 		return EXIT_LOST;
 	}
-	if (checkpoint && !resume_dir_take_clean_end(d) && !o->files)
+	if (checkpoint && !ended_cleanly && !o->files)
 		later_files_warn(d, checkpoint);
+	load.kept = wire_blob_of(&kept);
 	return order_job(&conf);
 }
 

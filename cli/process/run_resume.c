@@ -12,6 +12,7 @@
 
 #include "cli/resume/identity.h"
 #include "cli/process/resume_launch.h"
+#include "cli/resume/open_files.h"
 #include "cli/resume/output.h"
 #include "cli/resume/script.h"
 #include "cli/resume/timetable.h"
@@ -60,6 +61,7 @@ struct run {
 	uint64_t ask_ms;
 	unsigned nr_unanswered;
 	bool is_limit_handled;
+	bool is_fresh; /* It had no checkpoint. */
 };
 
 /* ---- events ---- */
@@ -239,11 +241,25 @@ static void ask_slurm(struct run *r)
 /* The limit may have been raised since the last question. */
 static bool is_near_limit(struct run *r)
 {
+	const uint64_t now_ms = monotonic_ms();
+
 	if (!*r->slurm.id || r->is_limit_handled)
 		return false;
-	if (monotonic_ms() >= r->ask_ms || monotonic_ms() >= timetable_last_save(&r->times))
-		ask_slurm(r);
-	return monotonic_ms() + 1000 >= timetable_last_save(&r->times);
+	if (now_ms < r->ask_ms && now_ms < timetable_last_save(&r->times))
+		return false;
+	ask_slurm(r);
+	/* squeue rounds to seconds. */
+	return monotonic_ms() + 2000 >= timetable_last_save(&r->times);
+}
+
+/* A command that differs in each run never finds its checkpoint. */
+static bool starts_over_each_time(const struct run *r)
+{
+	if (!r->is_fresh || r->slurm.nr_restarts < 2 || identity_count_unused(&r->slurm) < 2)
+		return false;
+	print_error("cfs run: the job is not requeued, because its runs do not continue each "
+		    "other: keep the command the same\n");
+	return true;
 }
 
 /* True if Slurm will run the job again. A job that is never saved would be requeued for ever. */
@@ -259,6 +275,8 @@ static bool requeue(struct run *r)
 		if (!r->has_progressed || !now.can_requeue ||
 		    (now.phase != SLURM_RUNNING && now.phase != SLURM_TIMED_OUT))
 			return false;
+		if (starts_over_each_time(r))
+			return false;
 		if (slurm_requeue(&r->slurm))
 			return true;
 	}
@@ -272,6 +290,12 @@ static void tell_of_checkpoint(const struct run *r)
 	print_error("cfs run: the job's checkpoint stays: run the same command with --resume=%s to "
 		    "continue it, or remove that directory\n",
 		    r->options->dir ?: r->dir.path);
+}
+
+static void remove_directory(struct run *r)
+{
+	open_files_check_cuts(&r->dir);
+	resume_dir_remove(&r->dir);
 }
 
 /* The job has ended by itself. A signal, such as the OOM killer's, is no reason to start over. */
@@ -290,7 +314,7 @@ static int finish(struct run *r)
 	if ((was_killed || !r->has_run) && resume_dir_checkpoint(&r->dir))
 		tell_of_checkpoint(r);
 	else
-		resume_dir_remove(&r->dir);
+		remove_directory(r);
 	return status;
 }
 
@@ -328,7 +352,7 @@ static int obey_signal(struct run *r)
 {
 	if (!r->options->dir && slurm_ask(&r->slurm).phase == SLURM_CANCELLED) {
 		kill_job(r);
-		resume_dir_remove(&r->dir);
+		remove_directory(r);
 		return 128 + r->end_signal;
 	}
 	if (was_cgroup_signalled(r)) {
@@ -390,6 +414,7 @@ static int start(struct run *r)
 			    "put exec before cfs run\n",
 			    strerror(-error));
 	r->times = (struct timetable){ monotonic_ms(), r->options->every_s * UINT64_C(1000) };
+	r->is_fresh = !resume_dir_checkpoint(&r->dir);
 	r->stub = launch_job(r->options, &r->dir, &r->started);
 	return r->stub < 0 ? r->stub : 0;
 }

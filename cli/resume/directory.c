@@ -107,13 +107,21 @@ bool resume_dir_heartbeat(const struct resume_dir *d)
 	return pwrite(d->lock, "\n", 1, 0) == 1 || (errno != EIO && errno != ESTALE);
 }
 
-static bool is_in_cluster(int fd)
+bool resume_dir_is_in_cluster(int fd)
 {
 	struct plan_devs cfs;
 	struct stat st;
 
 	plan_devs_read(getpid(), "fuse.cfs", &cfs);
 	return !fstat(fd, &st) && plan_devs_has(&cfs, st.st_dev);
+}
+
+bool resume_dir_is_unused(const char *path)
+{
+	_cleanup_close_ int lock = open(PATH_JOIN(path, LOCK_FILE), O_RDONLY | O_CLOEXEC);
+
+	return lock >= 0 && !flock(lock, LOCK_SH | LOCK_NB) &&
+	       !access(PATH_JOIN(path, "checkpoint"), F_OK);
 }
 
 static bool is_empty(const char *path)
@@ -190,7 +198,7 @@ bool resume_dir_open(struct resume_dir *d, const char *path, const char *command
 	d->fd = open(d->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (d->fd < 0)
 		return refuse(path, strerror(errno));
-	if (!is_in_cluster(d->fd)) {
+	if (!resume_dir_is_in_cluster(d->fd)) {
 		if (is_new)
 			rmdir(path);
 		return refuse(d->path, "it is not on a CFS filesystem: work in /cluster, or give "

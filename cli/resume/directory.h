@@ -9,6 +9,7 @@
 #include <time.h>
 
 enum { RESUME_HEARTBEAT_MS = 5000 };
+enum { RESUME_COPIES_MAX = 32 << 20 }; /* bytes of a checkpoint's list of open files */
 
 struct resume_dir {
 	char path[PATH_MAX];
@@ -22,6 +23,9 @@ struct resume_dir {
  */
 bool resume_dir_open(struct resume_dir *d, const char *path, const char *command, size_t len,
 		     bool waits);
+bool resume_dir_is_in_cluster(int fd);
+/* Has it a checkpoint, and no live run? */
+bool resume_dir_is_unused(const char *path);
 /* Shows other runs that this one lives. False: the lock is lost. */
 bool resume_dir_heartbeat(const struct resume_dir *d);
 /* The name of the newest complete checkpoint, or NULL. */

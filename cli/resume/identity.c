@@ -2,7 +2,7 @@
 #include "cli/resume/identity.h"
 
 #include <errno.h>
-#include <glob.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -13,6 +13,7 @@
 
 #include "cli/resume/script.h"
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/escape.h"
 #include "common/proc.h"
 #include "common/text_file.h"
@@ -49,19 +50,27 @@ static uint64_t hash_redirection(int fd, pid_t script, uint64_t hash)
 	return strcmp(path, slurms) != 0 ? hash_text(path, hash) : hash;
 }
 
-static void warn_of_other_commands(const struct slurm_job *job)
+/* The script may remove its working directory, and make it anew, in each run. */
+static const char *default_parent(void)
 {
-	char pattern[128];
-	glob_t found;
+	const char *dir = getenv("SLURM_SUBMIT_DIR") ?: ".";
+	_cleanup_close_ int fd = open(dir, O_PATH | O_CLOEXEC);
 
-	snprintf(pattern, sizeof(pattern), "cfs-resume-%s-*/checkpoint", job->id);
-	if (glob(pattern, 0, NULL, &found))
-		return;
-	print_error("cfs run: warning: this command starts from its beginning, because %s is of "
-		    "another one: "
-		    "put all steps into one script, and give that to --resume\n",
-		    found.gl_pathv[0]);
-	globfree(&found);
+	return fd >= 0 && resume_dir_is_in_cluster(fd) && !access(dir, W_OK) ? dir : ".";
+}
+
+unsigned identity_count_unused(const struct slurm_job *job)
+{
+	const char *parent = default_parent();
+	_cleanup_dir_ DIR *dir = opendir(parent);
+	char prefix[128];
+	unsigned nr = 0;
+
+	snprintf(prefix, sizeof(prefix), "cfs-resume-%s-", job->id);
+	DIR_FOREACH(dir, e)
+		nr += !strncmp(e->d_name, prefix, strlen(prefix)) &&
+		      resume_dir_is_unused(PATH_JOIN(parent, e->d_name));
+	return nr;
 }
 
 static bool open_directory(const struct resume_options *o, const struct slurm_job *job,
@@ -74,11 +83,15 @@ static bool open_directory(const struct resume_options *o, const struct slurm_jo
 	if (o->dir)
 		snprintf(path, sizeof(path), "%s%s%s", o->dir, *job->part ? "/" : "", job->part);
 	else
-		snprintf(path, sizeof(path), "cfs-resume-%s-%016" PRIx64, job->id, key);
+		snprintf(path, sizeof(path), "%s/cfs-resume-%s-%016" PRIx64, default_parent(),
+			 job->id, key);
 	if (!resume_dir_open(d, path, (const char *)command->buf, command->len, job->nr_restarts))
 		return false;
-	if (!o->dir && job->nr_restarts && !resume_dir_checkpoint(d))
-		warn_of_other_commands(job);
+	if (!o->dir && job->nr_restarts && !resume_dir_checkpoint(d) && identity_count_unused(job))
+		print_error("cfs run: warning: this command starts from its beginning, and the job "
+			    "has a checkpoint of another: "
+			    "keep arguments and redirections the same in each run, and put several "
+			    "steps into one script for --resume\n");
 	return true;
 }
 

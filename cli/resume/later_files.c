@@ -12,7 +12,7 @@
 #include "common/text_file.h"
 #include "migrate/dump/saved.h"
 
-enum { ENTRIES_MAX = 10000, LIST_MAX = 32 << 20 };
+enum { ENTRIES_MAX = 10000 };
 
 static bool is_open_at(const struct stat *st, int fd)
 {
@@ -57,7 +57,7 @@ void later_files_warn(const struct resume_dir *d, const char *checkpoint)
 	FTS *walk;
 
 	if (fstatat(d->fd, checkpoint, &saved, 0) ||
-	    file_load(PATH_JOIN(d->path, checkpoint), "copies", LIST_MAX, &copies, &len))
+	    file_load(PATH_JOIN(d->path, checkpoint), "copies", RESUME_COPIES_MAX, &copies, &len))
 		return;
 	walk = fts_open((char *[]){ here, NULL }, FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, NULL);
 	for (unsigned i = 0; walk && i < ENTRIES_MAX && (e = fts_read(walk)); i++) {

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Slurm sends SIGTERM only to the shell of a batch script, and kills all other processes as soon as
- * that has exited. A tracer of the shell sees the signal, and can delay it.
+ * that has exited. A tracer of the shell sees the signal, and can delay it. Of several commands in
+ * one script, one traces and tells the others.
  */
 #ifndef CFS_CLI_RESUME_SCRIPT_H
 #define CFS_CLI_RESUME_SCRIPT_H
@@ -11,15 +12,17 @@
 #include <sys/types.h>
 
 struct script {
-	pid_t pid; /* 0: none is traced */
+	pid_t pid; /* 0: none is watched */
+	int locks;
+	bool traces;
 	bool is_held; /* It has got SIGTERM, and waits. */
 };
 
 /* 0 or -errno. */
 int script_trace(struct script *s, pid_t pid);
-/* After SIGCHLD: lets all other signals pass. */
+/* After SIGCHLD, and now and then: lets all other signals pass. */
 void script_poll(struct script *s);
-/* Delivers the SIGTERM. */
+/* Delivers the SIGTERM, once the other commands have ended. */
 void script_release(struct script *s);
 
 /*

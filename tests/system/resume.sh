@@ -73,6 +73,21 @@ on node2 sh -c 'kill $(cat "$1/cgroup.procs") || true' - "$unit"
 user node2 "grep KillMode why && rm why"
 must_be "the output" "$(user node1 "touch end; cfs run $job; cat unit.out")" runs
 
+step "what others append to an open file is not lost"
+job="--resume=saved sh -c 'exec 3>>all; echo first >&3; echo runs; until [ -e last ]; do sleep 0.1; done; echo last >&3' >all.out"
+must_be "the status" "$(interrupt node1 "$job" 'test -s all.out' TERM)" 143
+user node2 "echo other >>all; rm all.out"
+must_be "the status" "$(interrupt node2 "$job" 'test -s all.out' KILL)" 137
+must_be "the file" "$(user node1 'xargs <all')" "first other"
+said=$(user node1 "touch last; cfs run 2>&1 $job; cat saved/cut/*/bytes; rm -r saved")
+[[ $said == *"find their lines in"*other ]] || fail "it said: $said"
+
+step "a checkpoint has the job's own files in /tmp, and no others"
+job="--resume=saved sh -c 'mkdir /tmp/own; yes | head -c 70M >/tmp/own/f; echo runs; until [ -e tmp ]; do sleep 0.1; done
+	wc -c </tmp/own/f; rm -r /tmp/own; test ! -e /tmp/foreign' >tmp.out"
+must_be "the status" "$(interrupt node1 "$job" 'test -s tmp.out && touch /tmp/foreign' TERM)" 143
+user node2 "touch tmp; cfs run $job && grep -x $((70 << 20)) tmp.out"
+
 step "one directory serves one run at a time"
 job="--resume=saved sh -c 'echo runs; exec sleep 1000' >one.out"
 interrupt node1 "$job" 'test -e stop' TERM >/dev/null &
@@ -96,6 +111,7 @@ must_fail "as --resume=./d" user node1 "cfs run --resume ./d true"
 must_fail "not on a CFS filesystem" user node1 "cfs run --resume=/tmp/saved true"
 must_fail "it has other files" user node1 "cfs run --resume=. true"
 must_fail "leave out --node" user node1 "cfs run --resume=saved --node node2 true"
+must_fail "write srun cfs run" user node1 "cfs run --resume=saved srun true"
 must_fail "add --resume" user node1 "cfs run --every 1m true"
 must_be "the status" "$(user node1 'cfs run --resume=saved no-such-program; echo $?')" 127
 user node1 "test ! -e saved"

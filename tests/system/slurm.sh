@@ -39,16 +39,22 @@ must_equal_twin() # JOB NAME STEPS SUFFIX...
 lab up 3
 slurm_start
 on node1 cp "$CFS_SRCDIR/tests/lib/long_computation.py" /cluster/ada/sim
-as_ada touch {preempted,cancelled,task1,task2}.hold
+as_ada touch {preempted,cancelled,task1,task2,left,right}.hold
 long=$(submit long "python3 sim long 1050 closes" --time 1 --nodelist node1)
+changing=$(submit changing 'sleep 1000.$SLURM_RESTART_COUNT' --time 1 --nodelist node1)
+raised=$(submit raised "python3 sim raised 600" --time 1 --nodelist node1)
+eventually 30 "a job runs" has_printed raised 5
+slurm node1 scontrol update "JobId=$raised" TimeLimit=10
 
 step "a preempted job is saved, although Slurm signals only its script"
 preempted=$(submit preempted "--every 1h python3 sim preempted 300 closes" --nodelist node2)
 array=$(submit task%a '--every 1h python3 sim task$SLURM_ARRAY_TASK_ID 100 closes' --array 1-2 --nodelist node2)
 cancelled=$(submit cancelled "--every 1h python3 sim cancelled 100" --nodelist node2)
-for name in preempted cancelled task1 task2; do eventually 30 "$name runs" has_printed $name 5; done
+both=$(submit both "--every 1h python3 sim left 100 >left.out &
+cfs run --resume --every 1h python3 sim right 100 >right.out; wait" --nodelist node2)
+for name in preempted cancelled task1 task2 left right; do eventually 30 "$name runs" has_printed $name 5; done
 as_ada srun --partition urgent --nodelist node2 --cpus-per-task 8 true
-as_ada rm {preempted,task1,task2}.hold
+as_ada rm {preempted,task1,task2,left,right}.hold
 
 step "a resumed job is in Slurm's cgroups, does not move, and ends with scancel"
 eventually 90 "the job runs again" has_field "$cancelled" State RUNNING
@@ -74,7 +80,7 @@ as_ada mkdir own
 as_ada touch own/orphan.hold
 slurm node1 scontrol update 'NodeName=node[1-2]' State=DRAIN Reason=test
 orphan=$(submit orphan "--every 3 python3 ../sim orphan 200" --chdir /cluster/ada/own)
-eventually 60 "it has a checkpoint" as_ada sh -c 'test -d own/cfs-resume-*/checkpoint'
+eventually 60 "it has a checkpoint" as_ada sh -c "test -d cfs-resume-$orphan-*/checkpoint"
 slurm node1 scontrol update 'NodeName=node[1-2]' State=RESUME
 sleep 1
 lab cut node3
@@ -85,6 +91,13 @@ step "all results equal those of undisturbed runs"
 must_equal_twin "$preempted" preempted 300 open closed
 for task in 1 2; do must_equal_twin "${array}_$task" task$task 100 open closed; done
 for job in "$preempted" "$array"_{1,2}; do must_be "the restarts of $job" "$(field "$job" RestartCnt)" 1; done
+eventually 200 "the job with two commands is complete" has_field "$both" State COMPLETED
+must_be "its output" "$(as_ada cat both.out {left,right}.starts | xargs)" "begin end 0 start start"
+for name in left right; do as_ada cmp $name.out task1.open; done
+must_equal_twin "$raised" raised 600
+must_be "the restarts after the limit was raised" "$(field "$raised" RestartCnt)" 0
+eventually 200 "the job whose command changes has ended" has_field "$changing" State COMPLETED
+as_ada sh -c "grep 'is not requeued' changing.out && rm -r cfs-resume-$changing-*"
 must_equal_twin "$orphan" own/orphan 200 open
 must_equal_twin "$long" long 1050 open closed
 (($(field "$long" RestartCnt) >= 2)) || fail "the long job did not need three runs"

@@ -19,7 +19,7 @@ cli: cfsd fuse procfs-cluster migrate vip shm fs cluster wire common
 	cli/quota cli/job cli/snapshot
 	cli/recovery
 	cli/process
-	cli/service cli/shm cli/tier
+	cli/resume cli/service cli/shm cli/tier
 	cli/cluster
 	cli/status
 	cli/lib

@@ -40,7 +40,7 @@ must_equal_twin a out open closed
 
 step "a job that is killed continues from its last checkpoint, and warns of closed files"
 job="--resume=saved --every 1 python3 sim b 60 >>b.out"
-must_be "the status" "$(interrupt node1 "$job" 'test -d saved/checkpoint && sleep 0.5 && touch later' KILL)" 137
+must_be "the status" "$(interrupt node1 "$job" 'test -s b.starts -a saved/checkpoint -nt b.starts && sleep 0.5 && touch later' KILL)" 137
 eventually 10 "no process is left" is_gone node1
 said=$(user node2 "rm b.hold; cfs run 2>&1 $job")
 [[ $said == *"has changed since the checkpoint"* ]] || fail "it said: $said"

@@ -80,7 +80,7 @@ as_ada mkdir own
 as_ada touch own/orphan.hold
 slurm node1 scontrol update 'NodeName=node[1-2]' State=DRAIN Reason=test
 orphan=$(submit orphan "--every 3 python3 ../sim orphan 200" --chdir /cluster/ada/own)
-eventually 60 "it has a checkpoint" as_ada sh -c "test -d cfs-resume-$orphan-*/checkpoint"
+eventually 60 "it has a checkpoint" as_ada sh -c "test -s own/orphan.starts -a cfs-resume-$orphan-*/checkpoint -nt own/orphan.starts"
 slurm node1 scontrol update 'NodeName=node[1-2]' State=RESUME
 sleep 1
 lab cut node3

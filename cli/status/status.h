@@ -67,8 +67,6 @@ bool status_node_is_up(const struct status *s, size_t node);
 const char *status_node_state(const struct status *s, size_t node);
 /* Needs a quorum. */
 bool status_fs_is_served(const struct status *s, size_t fs);
-/* Only root's jobs count for the cluster's health. Needs a quorum. */
-bool status_job_is_problem(const struct status *s, size_t job);
 /* Sets verdict and problems. */
 void status_judge(struct status *s);
 const char *status_verdict_name(enum status_verdict verdict);
@@ -93,6 +91,8 @@ void status_print_space(const struct status *s);
 /* status_jobs.c: the part of the table, and of the JSON, that is about declared jobs. */
 void status_print_jobs(const struct status *s, size_t max_shown);
 json_t *status_jobs_json(const struct status *s);
+/* Only root's jobs count for the cluster's health. Needs a quorum. */
+bool status_job_is_problem(const struct status *s, size_t job);
 json_t *status_job_remedy(const char *name, enum job_phase phase);
 
 #endif

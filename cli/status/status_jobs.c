@@ -6,6 +6,11 @@
 #include "cli/status/status.h"
 #include "common/escape.h"
 
+bool status_job_is_problem(const struct status *s, size_t job)
+{
+	return s->config->jobs[job].owner == 0 && s->jobs[job].is_down;
+}
+
 json_t *status_job_remedy(const char *name, enum job_phase phase)
 {
 	switch (phase) {

@@ -29,11 +29,6 @@ bool status_fs_is_served(const struct status *s, size_t fs)
 	return !outage_find(s->config, &s->config->fs[fs], s->health.serving[fs], &outage);
 }
 
-bool status_job_is_problem(const struct status *s, size_t job)
-{
-	return s->config->jobs[job].owner == 0 && s->jobs[job].is_down;
-}
-
 const char *status_verdict_name(enum status_verdict verdict)
 {
 	static const char *const names[] = { "healthy", "degraded", "down" };

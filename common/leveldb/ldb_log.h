@@ -67,7 +67,21 @@ void ldb_correct_flipped_bits(const char *dir);
 void ldb_restore_current(const char *dir);
 
 /* Reads a number at *P and moves *P behind it. False: it does not end before END. */
-bool ldb_get_varint(const uint8_t **p, const uint8_t *end, uint64_t *ret);
+static inline bool ldb_get_varint(const uint8_t **p, const uint8_t *end, uint64_t *ret)
+{
+	uint64_t v = 0;
+
+	for (unsigned int shift = 0; shift < 64 && *p < end; shift += 7) {
+		uint8_t b = *(*p)++;
+
+		v |= (uint64_t)(b & 0x7f) << shift;
+		if (b < 0x80) {
+			*ret = v;
+			return true;
+		}
+	}
+	return false;
+}
 /* Are the last four of these LEN bytes the checksum of the others, as in a block of a table? */
 bool ldb_ends_with_crc(const void *bytes, size_t len);
 

@@ -68,22 +68,6 @@ static const char *log_name(char buf[LOG_NAME_SIZE], uint64_t number)
 
 /* ---- the manifest ---- */
 
-bool ldb_get_varint(const uint8_t **p, const uint8_t *end, uint64_t *ret)
-{
-	uint64_t v = 0;
-
-	for (unsigned int shift = 0; shift < 64 && *p < end; shift += 7) {
-		uint8_t b = *(*p)++;
-
-		v |= (uint64_t)(b & 0x7f) << shift;
-		if (b < 0x80) {
-			*ret = v;
-			return true;
-		}
-	}
-	return false;
-}
-
 static bool skip_text(const uint8_t **p, const uint8_t *end)
 {
 	uint64_t len;

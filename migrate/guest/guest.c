@@ -24,7 +24,7 @@
 #include "migrate/guest/jobctl.h"
 #include "migrate/guest/guest.h"
 #include "migrate/process/cgroup.h"
-#include "migrate/process/confinement.h"
+#include "migrate/guest/confinement.h"
 #include "migrate/process/limits_v1.h"
 #include "migrate/process/limits.h"
 #include "migrate/process/tree.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Gives a process the cgroups, of both versions, and the processor affinity of another. */
-#ifndef CFS_MIGRATE_PROCESS_CONFINEMENT_H
-#define CFS_MIGRATE_PROCESS_CONFINEMENT_H
+#ifndef CFS_MIGRATE_GUEST_CONFINEMENT_H
+#define CFS_MIGRATE_GUEST_CONFINEMENT_H
 
 #include <sys/types.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "migrate/process/confinement.h"
+#include "migrate/guest/confinement.h"
 
 #include <errno.h>
 #include <string.h>

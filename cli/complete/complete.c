@@ -226,7 +226,7 @@ static void offer_options(const struct line *l)
 	char name[GRAMMAR_TEXT_MAX];
 
 	for (const struct argp_option *o = l->options; o->doc; o++) {
-		if (!o->name ||
+		if (!o->name || o->flags & OPTION_HIDDEN ||
 		    (l->row != l->command && !synopsis_takes(l->row, l->row->synopsis, o->name)))
 			continue;
 		snprintf(name, sizeof(name), "--%s", o->name);

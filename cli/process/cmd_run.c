@@ -224,6 +224,12 @@ int cmd_run(int argc, char **argv)
 		{ "append", RUN_VM_APPEND, "TEXT", 0, "The command line for --kernel", 0 },
 		{ "accel", RUN_VM_ACCEL, "kvm|tcg", 0, "Use KVM, or emulate the processor [KVM if it is usable]", 0 },
 		{ "migration", RUN_VM_MIGRATION, "live|stop", 0, "Copy the memory while the guest runs, or while it is paused [live with KVM, else stop]", 0 },
+		/* These abbreviations were unique in version 0.2.0. */
+		{ "r", 'r', "N", OPTION_ARG_OPTIONAL | OPTION_HIDDEN, "", 0 },
+		{ "re", 'r', "N", OPTION_ARG_OPTIONAL | OPTION_HIDDEN, "", 0 },
+		{ "res", 'r', "N", OPTION_ARG_OPTIONAL | OPTION_HIDDEN, "", 0 },
+		{ "e", 'e', "MS", OPTION_HIDDEN, "", 0 },
+		{ "f", RUN_VM_FORMAT, "FORMAT", OPTION_HIDDEN, "", 0 },
 		{ 0 },
 	};
 

@@ -112,6 +112,7 @@ must_fail "not on a CFS filesystem" user node1 "cfs run --resume=/tmp/saved true
 must_fail "it has other files" user node1 "cfs run --resume=. true"
 must_fail "leave out --node" user node1 "cfs run --resume=saved --node node2 true"
 must_fail "write srun cfs run" user node1 "cfs run --resume=saved srun true"
+must_fail "add --pair" user node1 "cfs run --res --e 200 true"
 must_fail "add --resume" user node1 "cfs run --every 1m true"
 must_be "the status" "$(user node1 'cfs run --resume=saved no-such-program; echo $?')" 127
 user node1 "test ! -e saved"

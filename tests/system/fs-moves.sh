@@ -31,7 +31,7 @@ jobs=()
 step "8 writers, 8 readers, a lock that somebody wants"
 start node2 hold hold /cluster/t/held "$out/stop"
 for i in {0..7}; do start "node$((i % 3 + 1))" "writer$i" write /cluster/t "$i" "$out/stop" "$out/memory"; done
-eventually 20 "the writers have begun" on node3 test -e /cluster/t/said.7
+for i in {0..7}; do eventually 20 "writer $i has begun" on node3 test -e "/cluster/t/said.$i"; done
 eventually 20 "the lock is held" grep -q held "$out/hold"
 for i in {0..7}; do start "node$(((i + 1) % 3 + 1))" "reader$i" read /cluster/t "$i" "$out/stop-reading" "$out/memory"; done
 start node3 thief steal /cluster/t/held "$out/stop-reading"

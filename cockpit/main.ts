@@ -20,8 +20,6 @@ function cards() {
 		filesystemsCard(),
 		h("div", { class: "columns" }, jobsCard(), cluster.isAdmin && servicesCard(), quotasCard()),
 		eventsCard(),
-		!cluster.isAdmin &&
-			note("Drains, snapshots, services and other users' jobs need administrative access."),
 	];
 }
 

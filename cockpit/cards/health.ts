@@ -5,7 +5,7 @@ import { cluster } from "../data/cluster";
 import type { Sample, Status } from "../data/types";
 import { h } from "../ui/dom";
 import { bytes, count, percent } from "../ui/format";
-import { graph } from "../ui/graph";
+import { graph, period } from "../ui/graph";
 import { badge, note, notice, shorten } from "../ui/widgets";
 
 const TONES = { healthy: "good", degraded: "warning", down: "danger" } as const;
@@ -23,12 +23,18 @@ function problems({ problems }: Status) {
 function warnings(status: Status) {
 	const filling = status.nodes.filter((node) => node.disk_filling);
 	const risks = status.health === "healthy" ? status.risks : [];
+	const { value, error } = cluster.jobs;
+	// Those of root are among the problems.
+	const jobs = value?.quorum && !error ? value.jobs.filter(({ down, uid }) => down && uid) : [];
 	return [
 		...filling.map(({ name }) =>
 			notice("warning", `a disk of ${name} is nearly full`, "Delete files, or run cfs disk add."),
 		),
 		...risks.map(({ node, filesystem, remedy }) =>
-			notice("plain", `a failure of ${node} would stop ${filesystem ?? "the cluster"}`, remedy),
+			notice("warning", `a failure of ${node} would stop ${filesystem ?? "the cluster"}`, remedy),
+		),
+		...jobs.map(({ owner, name, reason }) =>
+			notice("warning", `the job ${owner}/${name} is down`, reason),
 		),
 	];
 }
@@ -52,6 +58,9 @@ export function healthCard() {
 		"section",
 		{ "aria-label": "Health" },
 		h("header", {}, h("h1", {}, `Cluster ${value?.cluster ?? ""}`), status && verdict(status)),
+		status &&
+			!cluster.isAdmin &&
+			note("Drains, snapshots, services and other users' jobs need administrative access."),
 		error && notice("danger", "The cluster does not answer", error, remedy),
 		status && shorten("problems", [...problems(status), ...warnings(status)], 4),
 	);
@@ -63,7 +72,7 @@ function trend(title: string, field: keyof Sample["totals"], format: typeof coun
 	return h(
 		"div",
 		{ class: "card" },
-		h("h3", {}, title),
+		h("header", {}, h("h3", {}, title), note(period(cluster.history))),
 		note(h("b", {}, format(now)), ` ${unit}`),
 		graph(title, cluster.history, ({ totals }) => totals[field], 100),
 	);

@@ -28,17 +28,25 @@ function rank(p: Process) {
 	return (isBusy(p) ? 200 : 0) + (p.uid ? 100 : 0) + Math.round(Math.log2(p.memory_bytes + 1));
 }
 
+/** A script's name is the second word, after its interpreter. */
+function argumentsOf({ name, command }: Process) {
+	const [program, ...rest] = command.slice(0, 200).split(" ");
+	const isScript = !program?.includes(name) && rest[0]?.includes(name);
+	return rest.slice(isScript ? 1 : 0).join(" ");
+}
+
 function processTile(p: Process) {
 	const title = `${p.pid} ${p.command}`;
 	return h(
 		"button",
 		{
 			key: p.pid,
+			id: `process-${p.pid}`,
 			class: isBusy(p) ? "process busy" : "process",
 			title,
 			onclick: () => openMove(p),
 		},
-		h("span", {}, p.name),
+		h("span", {}, p.name, h("small", {}, ` ${argumentsOf(p)}`)),
 		h("small", {}, `${p.user} · ${percent(p.cpu_percent)} · ${bytes(p.memory_bytes)}`),
 	);
 }

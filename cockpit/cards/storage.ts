@@ -4,7 +4,7 @@
 import { cluster } from "../data/cluster";
 import type { Filesystem, Quota, Usage } from "../data/types";
 import { openSnapshots } from "../dialogs/snapshots";
-import { bytes, count, time } from "../ui/format";
+import { bytes, count, duration, time } from "../ui/format";
 import { badge, button, card, meter, note, table } from "../ui/widgets";
 
 function replica({ node, state }: Filesystem["members"][number]) {
@@ -41,14 +41,29 @@ export function filesystemsCard() {
 
 const limitOf = ({ soft, hard }: Usage) => soft ?? hard;
 const hasLimit = (quota: Quota) => (limitOf(quota.bytes) ?? limitOf(quota.files)) !== null;
+const shareOf = (of: Usage) => of.used / (limitOf(of) || Infinity);
+const fullness = (quota: Quota) => Math.max(shareOf(quota.bytes), shareOf(quota.files));
+const fullestFirst = (a: Quota, b: Quota) => fullness(b) - fullness(a);
+
+function grace({ grace_s }: Usage) {
+	if (grace_s === null) return null;
+	return grace_s
+		? badge("warning", `grace ends in ${duration(grace_s)}`)
+		: badge("danger", "grace has ended");
+}
 
 function usage(label: string, of: Usage, format: typeof bytes) {
-	return limitOf(of) ? meter(label, of.used, limitOf(of), format) : format(of.used);
+	if (!limitOf(of)) return format(of.used);
+	const hard = of.hard === null ? "no hard limit" : `hard limit ${format(of.hard)}`;
+	return [
+		meter(label, of.used, limitOf(of), format),
+		of.soft !== null && note(grace(of), `soft limit; ${hard}`),
+	];
 }
 
 export function quotasCard() {
 	return card("Quotas", cluster.quotas, (all) =>
-		table("quotas", all.filter(hasLimit), (_, i) => i, {
+		table("quotas", all.filter(hasLimit).sort(fullestFirst), (_, i) => i, {
 			For: (quota) => `${quota.type} ${quota.name ?? quota.id}`,
 			Filesystem: (quota) => quota.filesystem ?? "all",
 			Space: (quota) => usage("Space", quota.bytes, bytes),

@@ -61,6 +61,7 @@ export interface Usage {
 	used: number;
 	soft: number | null;
 	hard: number | null;
+	grace_s: number | null;
 }
 
 export interface Quota {
@@ -75,6 +76,7 @@ export interface Quota {
 export interface Job {
 	name: string;
 	owner: string;
+	uid: number;
 	state: string;
 	reason: string | null;
 	down: boolean;

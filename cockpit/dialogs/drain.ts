@@ -18,6 +18,8 @@ const SCOPES = [
 interface Attempt {
 	isDry: boolean;
 	output: string;
+	/** What a dry run has written to standard error. */
+	objections?: string;
 	/** Unknown while the command runs. */
 	ok?: boolean;
 }
@@ -42,15 +44,17 @@ class DrainDialog implements Dialog {
 		return [
 			note("Filesystems stay in use. The node keeps its vote and its mounts."),
 			h("label", {}, "Move away", h("select", { onchange, disabled: !isDry }, options)),
+			output && h("pre", { class: !isDry && "log", tabindex: 0 }, output),
 			this.verdict(),
-			output && h("pre", { tabindex: 0 }, output),
 		];
 	}
 
 	action() {
 		const { isDry, ok } = this.attempt;
+		const isRisky = isDry && ok === false;
 		return {
-			label: isDry && ok === false ? "Drain anyway" : "Drain",
+			isRisky,
+			label: isRisky ? "Drain anyway" : "Drain",
 			run: isDry && ok !== undefined ? () => this.drain(false) : undefined,
 		};
 	}
@@ -62,7 +66,8 @@ class DrainDialog implements Dialog {
 		if (isDry)
 			return notice(
 				ok ? "plain" : "warning",
-				ok ? "A drain would do this" : "A drain would meet obstacles",
+				ok ? "A drain would meet no obstacle" : "A drain would meet obstacles",
+				this.attempt.objections,
 				"Nothing has changed yet.",
 			);
 		if (ok) return notice("good", `${this.node} is drained`);
@@ -84,10 +89,14 @@ class DrainDialog implements Dialog {
 			attempt.output += text;
 			redraw();
 		};
-		const { ok, message } = await run(["drain", ...options, "--", this.node], append, "out").ended;
+		const args = ["drain", ...options, "--", this.node];
+		const { ok, message } = await run(args, append, isDry ? "message" : "out").ended;
 		attempt.ok = ok;
+		if (isDry) {
+			attempt.objections = message;
+			return redraw();
+		}
 		append(attempt.output ? "" : message);
-		if (isDry) return;
 		reportIfClosed(this, [this.verdict(), h("pre", { tabindex: 0 }, attempt.output)]);
 		refresh();
 	}

@@ -6,6 +6,10 @@ import { openDialog } from "../ui/dialog";
 import { h, redraw } from "../ui/dom";
 
 const CHARACTERS_KEPT = 100_000;
+// biome-ignore lint/suspicious/noControlCharactersInRegex: these sequences begin with ESC
+const TERMINAL_CODES = /\x1b\[[0-?]*[ -/]*[@-~]/g;
+
+const plain = (log: string) => log.replace(TERMINAL_CODES, "").replace(/\r\n?/g, "\n");
 
 export function openLog(job: string) {
 	let log = "";
@@ -17,7 +21,7 @@ export function openLog(job: string) {
 	command.ended.then(({ message }) => append(message));
 	openDialog({
 		title: `Log of ${job}`,
-		body: () => h("pre", { class: "log", tabindex: 0 }, log || "There is no output yet."),
+		body: () => h("pre", { class: "log", tabindex: 0 }, plain(log) || "There is no output yet."),
 		onClose: command.stop,
 	});
 }

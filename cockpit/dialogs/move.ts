@@ -10,6 +10,7 @@ import { h, redraw, type View } from "../ui/dom";
 import { bytes } from "../ui/format";
 import { button, note, notice } from "../ui/widgets";
 
+const REASONS_SHOWN = 3;
 const PHASES: Record<string, string> = {
 	start: "Starting",
 	check: "Checking both nodes",
@@ -27,16 +28,31 @@ function targetsFor(process: Process) {
 	return ["up", "drained"].flatMap((state) => others.filter((node) => node.state === state));
 }
 
+/** One line for each node and kind. */
+function dependencies({ depends }: MoveCheck) {
+	const lines = new Map<string, string>();
+	for (const { node, kind, detail } of depends ?? []) {
+		const start = `It will depend on ${node}: ${kind}`;
+		lines.set(start, lines.has(start) ? `${lines.get(start)}, ${detail}` : `${start} ${detail}`);
+	}
+	return lines.values();
+}
+
+function refusal({ reasons }: MoveCheck, target: string) {
+	const rest = reasons.slice(REASONS_SHOWN).map((reason) => h("p", {}, reason));
+	return [
+		notice("danger", `It cannot move to ${target}`, ...reasons.slice(0, REASONS_SHOWN)),
+		rest.length > 0 && h("details", {}, h("summary", {}, `${rest.length} more`), rest),
+	];
+}
+
 function checkView(check: MoveCheck, target: string) {
-	if (!check.can_move) return notice("danger", `It cannot move to ${target}`, ...check.reasons);
-	const needs = (check.depends ?? []).map(
-		({ node, kind, detail }) => `It will depend on ${node}: ${kind}${detail && `, ${detail}`}`,
-	);
+	if (!check.can_move) return refusal(check, target);
 	return notice(
 		check.warning ? "warning" : "good",
 		`It can move to ${target}`,
 		check.warning && `But ${check.warning}`,
-		...needs,
+		...dependencies(check),
 	);
 }
 

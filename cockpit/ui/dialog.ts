@@ -1,22 +1,25 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // The one modal dialog. The browser keeps the focus in it, and closes it on Escape.
 
-import { drawNow, h, redraw, type View } from "./dom";
+import { drawNow, h, redraw, refocus, type View } from "./dom";
 import { button } from "./widgets";
 
 export interface Dialog {
 	title: string;
 	body(): View;
 	/** The main button, which is disabled without `run`. */
-	action?(): { label: string; run?: () => void };
+	action?(): { label: string; isRisky?: boolean; run?: () => void };
 	onClose?(): void;
 }
 
 let current: Dialog | undefined;
 let outcome: View;
+/** The card and the button that opened the dialog. The button may be gone when it closes. */
+let openers: (Element | null | undefined)[] = [];
 const element = () => document.querySelector("dialog");
 
 export function openDialog(dialog: Dialog) {
+	openers = [document.activeElement?.closest("section"), document.activeElement];
 	current = dialog;
 	outcome = null;
 	drawNow();
@@ -28,6 +31,7 @@ function closeDialog() {
 	current?.onClose?.();
 	current = undefined;
 	drawNow();
+	openers.forEach(refocus);
 }
 
 /** An action outlives its dialog. Its outcome then appears in a corner of the page. */
@@ -45,7 +49,12 @@ function form(dialog: Dialog) {
 	};
 	// A button with `disabled` would drop the focus.
 	const submit =
-		action && h("button", { class: "primary", "aria-disabled": !action.run }, action.label);
+		action &&
+		h(
+			"button",
+			{ class: action.isRisky ? "primary danger" : "primary", "aria-disabled": !action.run },
+			action.label,
+		);
 	return h(
 		"form",
 		{ onsubmit },

@@ -67,13 +67,18 @@ function updateChildren(parent: Element, views: View) {
 	}
 }
 
+/** An element that changes its parent is made anew, and is found again by its id. */
+export function refocus(element?: Element | null) {
+	const now = element?.id ? document.getElementById(element.id) : element;
+	if (now instanceof HTMLElement) now.focus({ preventScroll: true });
+}
+
 export function drawNow() {
 	const focused = document.activeElement;
 	isDue = false;
 	updateChildren(document.body, page());
 	// An element that changes its place loses the focus.
-	if (focused instanceof HTMLElement && focused !== document.activeElement)
-		focused.focus({ preventScroll: true });
+	if (focused !== document.activeElement) refocus(focused);
 }
 
 export function redraw() {

@@ -17,6 +17,12 @@ export const count = (n: Figure) => n?.toLocaleString() ?? UNKNOWN;
 
 export const percent = (n: Figure) => (typeof n === "number" ? `${Math.round(n)}%` : UNKNOWN);
 
+export function duration(seconds: number) {
+	const hours = Math.floor(seconds / 3600);
+	if (hours < 2) return `${Math.ceil(seconds / 60)} min`;
+	return hours < 48 ? `${hours} hours` : `${Math.round(hours / 24)} days`;
+}
+
 export function time(seconds: number) {
 	const date = new Date(seconds * 1000);
 	const isToday = date.toDateString() === new Date().toDateString();

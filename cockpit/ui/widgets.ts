@@ -42,7 +42,7 @@ export function card<T>(
 	const { value, error } = feed;
 	return h(
 		"section",
-		{ class: "card", "aria-label": title },
+		{ class: "card", "aria-label": title, tabindex: -1 },
 		h("header", {}, h("h2", {}, title), error && badge("warning", "out of date"), tools),
 		error ? note(error) : value === undefined && note("Loading…"),
 		value !== undefined && h("div", { class: !!error && "stale" }, body(value)),

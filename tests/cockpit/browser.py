@@ -71,6 +71,9 @@ class Browser:
     def text(self, selector):
         return self.js("return document.querySelector(arguments[0])?.innerText ?? ''", selector)
 
+    def texts(self, selector):
+        return self.js("return [...document.querySelectorAll(arguments[0])].map(e => e.innerText)", selector)
+
     def sees(self, selector, text):
         self.until(f"{text!r} in {selector}", lambda: text in self.text(selector))
 

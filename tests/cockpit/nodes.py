@@ -13,8 +13,15 @@ def on(node, *command):
     return lab("exec", node, "--", *command)
 
 
+def as_user(user):
+    return "setpriv", "--reuid", user, "--regid", "users", "--clear-groups"
+
+
+def detach(node, user, *command):
+    return on(node, "sh", "-c", 'setsid "$@" </dev/null >/dev/null 2>&1 & echo $!', "sh", *as_user(user), *command)
+
+
 def start(node, user, name, code):
     """Starts Python CODE as a process called NAME, and returns its pid on that node."""
     program = f"import os, time; open('/proc/self/comm', 'w').write({name!r})\n{code}"
-    return on(node, "sh", "-c", 'setsid "$@" </dev/null >/dev/null 2>&1 & echo $!', "sh", "setpriv",
-              "--reuid", user, "--regid", "users", "--clear-groups", "python3", "-c", program)
+    return detach(node, user, "python3", "-c", program)

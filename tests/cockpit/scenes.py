@@ -8,7 +8,7 @@ import time
 from selenium.webdriver import Keys
 
 from browser import Browser, labelled
-from nodes import lab, on, start
+from nodes import as_user, lab, on, start
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.append(f"{HERE}/../lib")
@@ -16,6 +16,7 @@ from bounds import time_bound
 
 MARKUP = "<img src=x>"
 HEALTH, JOBS, FILTER = labelled("Health"), labelled("Jobs"), "[type=search]"
+EVENTS = labelled("Events")
 SUBMIT = "dialog .primary:not([aria-disabled])"
 
 
@@ -29,6 +30,13 @@ def tile(node, word):
 
 def nodes_of(name):
     return [p["node"] for p in cfs("top")["processes"] if p["name"] == name]
+
+
+def tile_named(page, name):
+    """Waits for the process. The shell that has started it had the same words in its command."""
+    pids = page.until(f"{name} runs", lambda: [p["pid"] for p in cfs("top")["processes"] if p["name"] == name])
+    page.fill(FILTER, f"{pids[0]} {name}")
+    return f'.process[title^="{pids[0]} "]'
 
 
 def close_dialog(page):
@@ -46,8 +54,12 @@ def a_user_sees_only_what_cfs_allows(page):
     start("node1", "bob", MARKUP, f"time.sleep(900) # of-bob {'x' * 300}")
     start("node1", "root", "of-root", "time.sleep(900)")
     on("node1", "cfs", "quota", "set", "--fs", "home", "--user", "ada", "1G")
+    on("node1", "cfs", "quota", "set", "--fs", "root", "--user", "bob", "9M", "--soft", "1M")
+    on("node1", "sh", "-c", "head -c 2M /dev/zero >/cluster/large && chown bob /cluster/large && cfs sync")
     page.log_in("bob")
     page.sees(HEALTH, "healthy")
+    page.sees(HEALTH, "need administrative access")
+    page.sees(labelled("Usage"), "last ")
     page.sees(JOBS, "clock")
     page.sees(labelled("Filesystems"), "/home")
     page.sees(labelled("Quotas"), "user bob")
@@ -62,9 +74,15 @@ def a_user_sees_only_what_cfs_allows(page):
     close_dialog(page)
 
 
+def an_exceeded_quota_comes_first(page):
+    first = f'{labelled("Quotas")} tbody tr'
+    page.sees(first, "grace ends")
+    page.sees(first, "hard limit 9.0\u00a0MiB")
+
+
 def a_user_moves_a_process_by_keyboard(page):
     page.fill(FILTER, "of-bob")
-    page.sees(tile("node1", "of-bob"), MARKUP)
+    page.sees(tile("node1", "of-bob"), f"{MARKUP} -c import os")
     page.until("one is left", lambda: page.count(".process") == 1)
     page.press(Keys.TAB)
     graph = page.find(".line").get_attribute("d")
@@ -74,13 +92,25 @@ def a_user_moves_a_process_by_keyboard(page):
     assert page.has_focus(tile("node1", "of-bob"))
     page.press(Keys.ENTER, "node3")
     page.sees("dialog", "It can move to node3")
+    assert page.text("dialog").count("It will depend on node1: directory") == 1
     page.picture("move")
     page.press(Keys.TAB, Keys.ENTER)
     page.sees("dialog", f"{MARKUP} now runs on node3")
-    page.sees(labelled("Events"), f"command={MARKUP}")
+    page.sees(EVENTS, f"command={MARKUP}")
     assert not page.count("img") and nodes_of(MARKUP) == ["node3"]
+    page.until("it has one tile", lambda: page.count(tile("node3", "of-bob")) == page.count(".process") == 1)
     close_dialog(page)
-    page.find(tile("node3", "of-bob"))
+    assert page.has_focus(tile("node3", "of-bob"))
+
+
+def the_focus_outlives_a_process(page):
+    pid = start("node1", "bob", "mortal", "time.sleep(900)")
+    page.activate(tile_named(page, "mortal"))
+    page.sees("dialog", "move to")
+    on("node1", "kill", pid)
+    page.until("its tile is gone", lambda: not page.count(".process"))
+    close_dialog(page)
+    assert page.has_focus(labelled("Nodes and processes"))
 
 
 def an_administrator_watches_a_move(page):
@@ -107,6 +137,30 @@ def an_administrator_watches_a_move(page):
     page.fill(FILTER, "")
 
 
+def a_long_refusal_starts_short(page):
+    pid = start("node1", "root", "starting", """import fcntl, socket as s
+file = open('/run/tied', 'w'); fcntl.flock(file, fcntl.LOCK_EX)
+sockets = [s.socket(family, s.SOCK_DGRAM) for family in (s.AF_UNIX, s.AF_NETLINK, s.AF_PACKET)]
+sockets[0].bind('/run/tied.socket'); open('/proc/self/comm', 'w').write('tied'); time.sleep(900)""")
+    page.activate(tile_named(page, "tied"))
+    page.sees("dialog", "It cannot move")
+    assert page.count("dialog .notice > p") <= 3 and page.count("dialog details p")
+    page.picture("reasons")
+    close_dialog(page)
+    on("node1", "kill", pid)
+    page.fill(FILTER, "")
+
+
+def warnings_are_at_the_top(page):
+    on("node1", "cfs", "fs", "create", "single", "--at", "/cluster/single", "--on", "node2")
+    page.sees(f"{HEALTH} .notice.warning", "a failure of node2 would stop single")
+    on("node1", *as_user("bob"), "env", "-C", "/", "cfs", "job", "add", "bad", "--restart", "no", "--", "/no/such")
+    page.sees(HEALTH, "the job bob/bad is down")
+    page.picture("warnings")
+    on("node1", "cfs", "job", "remove", "bob/bad")
+    on("node1", "cfs", "fs", "destroy", "single", "--yes")
+
+
 def a_snapshot_is_taken(page):
     page.activate(labelled("Snapshot home"))
     page.sees("dialog table", "monday")
@@ -126,9 +180,10 @@ def a_job_is_stopped_started_and_read(page):
     assert cfs("job", "show", "bob/clock")["state"] == "stopped"
     page.activate(labelled("Start bob/clock"))
     page.until("the job runs", lambda: cfs("job", "show", "bob/clock")["state"] == "running")
-    on("node1", "cfs", "job", "add", "odd", "--", "printf", f"\\377{MARKUP}\\n")
+    on("node1", "cfs", "job", "add", "odd", "--", "printf", f"\\377{MARKUP}\\n\\033[1;31mred\\033[0m\\r\\n1\\r2\\n")
     page.activate(labelled("Log root/odd"))
     page.sees("dialog", f"\ufffd{MARKUP}")
+    page.sees("dialog", "\nred\n1\n2")
     assert not page.count("img")
     close_dialog(page)
     page.until("the log is not followed", lambda: "job logs" not in on("node1", "ps", "-eo", "args"))
@@ -150,6 +205,19 @@ def it_fits_a_phone_in_dark_mode(page):
     page.resize(1440, 1800)
 
 
+def a_preview_points_out_its_obstacles(page):
+    pid = start("node2", "bob", "detached", "time.sleep(900)")
+    page.find(tile_named(page, "detached"))
+    page.activate(labelled("Drain node2"))
+    page.sees("dialog", "A drain would meet obstacles")
+    page.sees("dialog .notice", "do not reboot node2 yet")
+    page.sees("dialog .primary.danger", "Drain anyway")
+    page.picture("obstacles")
+    close_dialog(page)
+    on("node2", "kill", pid)
+    page.fill(FILTER, "")
+
+
 def a_node_is_drained_after_a_preview(page):
     page.activate(labelled("Drain node3"))
     page.sees("dialog", "Nothing has changed yet")
@@ -169,6 +237,9 @@ def a_node_dies_and_returns(page):
     page.sees(HEALTH, "node node3 is not up")
     page.sees(HEALTH, "cfs node remove node3")
     page.sees(labelled("node3"), "down")
+    page.activate(f"{EVENTS} .more")
+    page.until("the event is red", lambda: "node-down" in page.texts(f"{EVENTS} .danger"))
+    page.until("its reason stands alone", lambda: "\nthe node " in page.text(EVENTS))
     page.picture("degraded")
     lab("start", "node3")
     page.sees(HEALTH, "3 of 3 nodes up")
@@ -219,11 +290,16 @@ def a_large_cluster_makes_a_small_document(page):
 
 SCENES = [
     a_user_sees_only_what_cfs_allows,
+    an_exceeded_quota_comes_first,
     a_user_moves_a_process_by_keyboard,
+    the_focus_outlives_a_process,
     an_administrator_watches_a_move,
+    a_long_refusal_starts_short,
+    warnings_are_at_the_top,
     a_snapshot_is_taken,
     a_job_is_stopped_started_and_read,
     it_fits_a_phone_in_dark_mode,
+    a_preview_points_out_its_obstacles,
     a_node_is_drained_after_a_preview,
     a_command_hangs_and_dies,
     a_node_dies_and_returns,

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/disk/uncached.h"
 #include "common/file.h"
 #include "common/log.h"
 #include "common/text_file.h"
@@ -40,6 +41,15 @@ int disk_probe_error(const char *dir)
 
 	unlink(path);
 	return r == -EIO || r == -EROFS ? r : 0;
+}
+
+bool disk_probe_is_dead(const char *dir)
+{
+	_Alignas(UNCACHED_ALIGN) char page[UNCACHED_ALIGN];
+
+	return uncached_read(AT_FDCWD, PATH_JOIN(dir, "meta/CURRENT"), page, sizeof(page), 0) ==
+		       -EIO &&
+	       disk_probe_error(dir);
 }
 
 int disk_probe(const char *dir)

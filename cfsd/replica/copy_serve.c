@@ -12,6 +12,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "cfsd/disk/disk_probe.h"
 #include "cfsd/repair/block_transfer.h"
 #include "cfsd/store/copy_state.h"
 #include "cfsd/store/damage.h"
@@ -62,6 +63,15 @@ static bool is_stuck(const struct volume *v, ssize_t status)
 	return status == -EIO && repl_config(v->repl)->nr_in_sync == 1;
 }
 
+/* With the keys still in memory, a resync from a dead disk would replace the member's older data with lost blocks. */
+static bool has_dead_disk(const struct volume *v)
+{
+	char dir[PATH_MAX];
+
+	volume_locate(v, dir);
+	return *dir && disk_probe_is_dead(dir);
+}
+
 static void serve_page(struct request *r, struct wire_blob after, uint32_t max_bytes, struct wire_blob *ret_items, uint8_t *ret_eof)
 {
 	struct batch b;
@@ -83,7 +93,10 @@ void copy_serve_keys(struct request *r)
 	const struct msg_copy_keys_req *m = r->msg;
 	struct msg_copy_keys_rep *rep = r->rep;
 
-	serve_page(r, m->after, m->max_bytes, &rep->items, &rep->eof);
+	if (has_dead_disk(r->v))
+		reply_when_committed(r, -EIO);
+	else
+		serve_page(r, m->after, m->max_bytes, &rep->items, &rep->eof);
 }
 
 void copy_serve_read_keys(struct request *r)
@@ -168,6 +181,7 @@ static int describe_blocks(struct request *r, const struct inode *in)
 void copy_serve_blocks(struct request *r)
 {
 	const struct msg_copy_blocks_req *m = r->msg;
+	const struct msg_copy_blocks_rep *rep = r->rep;
 	struct inode in = { 0 };
 	int s = m->nr && m->nr <= TRANSFER_BLOCKS_MAX ? inode_load_stored(store_view(r->v->store), m->ino, &in) : -EINVAL;
 
@@ -175,6 +189,10 @@ void copy_serve_blocks(struct request *r)
 	memset(r->rep, 0, sizeof(struct msg_copy_blocks_rep));
 	if (!s && in.layout != INODE_INLINE)
 		s = describe_blocks(r, &in);
+	if ((s == -EIO || s == -ENODATA || (rep->kinds.len && memchr(rep->kinds.p, TRANSFER_DAMAGED, rep->kinds.len))) && has_dead_disk(r->v)) {
+		reply_when_committed(r, -EIO);
+		return;
+	}
 	/* A damaged block goes out as such only if no other replica can repair it now. */
 	if ((!s || s == -ENODATA) && heal_is_coming(r))
 		request_wait(r, WAIT_ROOM);
@@ -239,5 +257,7 @@ void copy_serve_replica(struct volume *v, struct rpc_conn *conn, struct rpc_req 
 		r = -EINVAL;
 	else
 		r = buf ? read_stretch(v->store, m->ino, m->off, len, buf, &rep) : -ENOMEM;
+	if (!r && rep.missing && has_dead_disk(v))
+		r = -EIO;
 	rpc_reply(rq, r, &rep);
 }

@@ -56,9 +56,6 @@ enum { PAGE_BYTES = 1 << 20, DATA_BYTES = 1 << 20, CALL_MS = 10000, FETCHES = 8,
 
 enum { REFUSALS_MAX = 4 * FETCHES, REFUSAL_PAUSE_MS = 10 };
 
-/* Bytes in a second, unless the filesystem has a rate of its own or hangs on one copy. */
-enum { RATE_DEFAULT = PACE_DEFAULT_RATE };
-
 struct fetch {
 	struct resync *rs;
 	uint64_t ino, off;
@@ -207,7 +204,7 @@ static void count_bytes(struct resync *rs, size_t len)
 {
 	const struct config_fs *fs = repl_config(rs->v->repl);
 	const bool is_urgent = fs->nr_in_sync <= 1 && !(fs->is_data && fs->copies == 1);
-	uint64_t rate = config_fs_rate(rs->v->svc->config, fs) ?: is_urgent ? CONFIG_RATE_ANY : RATE_DEFAULT;
+	uint64_t rate = config_fs_rate(rs->v->svc->config, fs) ?: is_urgent ? CONFIG_RATE_ANY : PACE_DEFAULT_RATE;
 
 	rs->due_us = pace_next_us(rs->due_us, volume_now_ms(rs->v), len, rate);
 }

@@ -66,6 +66,7 @@ must_fail "has not failed" on node1 cfs disk remove --give-up /run/a
 stop_cfsd node2
 # More than the log in memory holds, from which node2 would catch up.
 on node3 dd if=/dev/urandom of=/cluster/pair/later bs=1M count=48 conv=fsync status=none
+on node3 dd if=/dev/urandom of=/cluster/pair/large bs=64k count=1 conv=notrunc,fsync status=none
 has_in_sync pair node1 || fail "$(on node3 cfs status)"
 break_disk node1 a
 eventually 60 "the disk has failed" has_state node1 /run/a failed
@@ -83,9 +84,8 @@ lab start node2
 eventually 120 "pair is in sync" has_in_sync pair "node1 node2"
 must_be "the large file" "$(on node1 cat /cluster/pair/large | cksum)" "$(on node3 cat /tmp/pair/large | cksum)"
 status_has "DATA LOSS: filesystem pair" || fail "$(on node3 cfs status)"
-# The dead disk's cache may have given node2 this file's name, without its data.
-on node3 rm -f /cluster/pair/later
-eventually 60 "no other file is damaged" on node3 cfs scrub pair
+on node3 test ! -e /cluster/pair/later
+eventually 60 "no file is damaged" on node3 cfs scrub pair
 on node3 cfs fs acknowledge-loss pair
 eventually 30 "the removal ends" has_state node1 /run/a ""
 must_be "a file on the other disk" "$(on node2 cat /cluster/f8/note)" during

@@ -80,7 +80,7 @@ enum job_op {
 	/* Watches the job's writes outside CFS, as long as it is paired (job_written.h). data: a directory to ignore, with a NUL; and as
 	   the second part, paths that count as written. */
 	JOB_PAIR_WATCH = 97,
-	JOB_PAIR_WRITTEN = 98, /* -> data: the paths, each with a NUL. An error: they are not known. */
+	JOB_PAIR_WRITTEN = 98, /* -> data: the paths, each with a NUL; `is_partial`. An error: they are not known. */
 	/* During a term. `pause`: lets the job run for run_us, and then freezes it for for_ms; 0 thaws it. */
 	JOB_PAIR_PAUSE = 99,
 	/* The job is a virtual machine, as JOB_HELLO says from now on. Its command inherits the descriptor as number `vm_fd`. */
@@ -155,6 +155,7 @@ union job_args {
 	struct { int64_t epoch_ms, term, standby; } pair;
 	struct { int64_t term, standby, lease_until /* boot_time_ms() */; } hold;
 	struct { int64_t run_us, for_ms; } pause;
+	int64_t is_partial;
 	int64_t pipe_fds[3], criu_fd, follows_links, goes_on, net_flags, lease_until, group, wait_status, vm_fd;
 };
 

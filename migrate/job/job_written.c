@@ -69,14 +69,15 @@ void job_written_add(struct job_written *w, const char *paths, size_t len)
 		add(w, AT_FDCWD, p, O_NOFOLLOW);
 }
 
-ssize_t job_written_list(struct job_written *w, char *ret_paths, size_t size)
+ssize_t job_written_list(struct job_written *w, char *ret_paths, size_t size, bool *ret_is_partial)
 {
-	size_t len = 0;
+	size_t len = 0, i;
 
 	job_written_update(w);
 	forget_removed(w);
-	for (size_t i = 0; i < w->nr_files && len + PATH_MAX <= size; i++)
+	for (i = 0; i < w->nr_files && len + PATH_MAX <= size; i++)
 		len += text_file_read_link(FD_PATH(w->files[i].fd), ret_paths + len, PATH_MAX) + 1;
+	*ret_is_partial = w->error || i < w->nr_files;
 	return len ? (ssize_t)len : w->error;
 }
 

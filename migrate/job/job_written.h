@@ -39,7 +39,7 @@ void job_written_release(struct job_written *w);
 /* Reads the events of both groups. */
 void job_written_update(struct job_written *w);
 /* Stores as many paths as fit, each with a NUL. Their length, or the `error` if there are none. */
-ssize_t job_written_list(struct job_written *w, char *ret_paths, size_t size);
+ssize_t job_written_list(struct job_written *w, char *ret_paths, size_t size, bool *ret_is_partial);
 /* PATHS are from job_written_list() on the node that the job has left. */
 void job_written_add(struct job_written *w, const char *paths, size_t len);
 

@@ -59,7 +59,11 @@ void written_explain(int status, const struct job_packet *rep, char ret_reason[R
 static void listed(void *ctx, int status, const struct job_packet *rep, int fd)
 {
 	struct source *s = ctx;
-	int r = status ? 0 : images_write(s->images_path, WRITTEN_IMAGE, 0, rep->data, rep->len[0]);
+	/* A checkpoint leaves out all files that a list lacks. Without one, it goes by their dates.
+	 */
+	const bool is_useless = status || (rep->args.is_partial && s->p.kind == SOURCE_CHECKPOINT);
+	int r = is_useless ? 0 :
+			     images_write(s->images_path, WRITTEN_IMAGE, 0, rep->data, rep->len[0]);
 
 	(void)fd;
 	if (r)

@@ -12,7 +12,7 @@
 
 #include "cli/process/order.h"
 #include "cli/process/run_spec.h"
-#include "cli/resume/later_files.h"
+#include "cli/resume/closed_files.h"
 #include "cli/resume/open_files.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
@@ -126,7 +126,7 @@ static int become_stub(const struct resume_options *o, const struct resume_dir *
 		return EXIT_LOST;
 	}
 	if (checkpoint && !ended_cleanly && !o->files)
-		later_files_warn(d, checkpoint);
+		closed_files_warn_later(d, checkpoint);
 	load.kept = wire_blob_of(&kept);
 	return order_job(&conf);
 }

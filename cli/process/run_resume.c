@@ -10,11 +10,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cli/resume/closed_files.h"
 #include "cli/resume/identity.h"
 #include "cli/process/resume_launch.h"
 #include "cli/resume/open_files.h"
 #include "cli/resume/output.h"
 #include "cli/resume/script.h"
+#include "cli/resume/siblings.h"
 #include "cli/resume/timetable.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
@@ -211,6 +213,8 @@ static bool save(struct run *r, bool is_last)
 	r->has_failed = error || !r->is_saved;
 	r->has_progressed |= !r->has_failed;
 	resume_dir_discard_partial(&r->dir);
+	if (!r->has_failed && *r->slurm.id)
+		closed_files_note_sizes(&r->dir);
 	r->times.saved_ms = monotonic_ms();
 	if (r->times.saved_ms - began_ms > r->times.longest_ms)
 		r->times.longest_ms = r->times.saved_ms - began_ms;
@@ -255,7 +259,7 @@ static bool is_near_limit(struct run *r)
 /* A command that differs in each run never finds its checkpoint. */
 static bool starts_over_each_time(const struct run *r)
 {
-	if (!r->is_fresh || r->slurm.nr_restarts < 2 || identity_count_unused(&r->slurm) < 2)
+	if (!r->is_fresh || r->slurm.nr_restarts < 2 || siblings_count_saved(&r->dir, true) < 2)
 		return false;
 	print_error("cfs run: the job is not requeued, because its runs do not continue each "
 		    "other: keep the command the same\n");
@@ -292,10 +296,17 @@ static void tell_of_checkpoint(const struct run *r)
 		    r->options->dir ?: r->dir.path);
 }
 
-static void remove_directory(struct run *r)
+static void remove_directory(struct run *r, bool has_succeeded)
 {
+	const bool waits = has_succeeded && r->dir.shared_len;
+
 	open_files_check_cuts(&r->dir);
-	resume_dir_remove(&r->dir);
+	if (waits)
+		closed_files_note_sizes(&r->dir);
+	if (!waits || fsync(r->outputs[0].spool) || fsync(r->outputs[1].spool) ||
+	    siblings_mark_finished(&r->dir, &r->slurm))
+		resume_dir_remove(&r->dir);
+	siblings_remove_if_finished(&r->dir, &r->slurm);
 }
 
 /* The job has ended by itself. A signal, such as the OOM killer's, is no reason to start over. */
@@ -314,7 +325,7 @@ static int finish(struct run *r)
 	if ((was_killed || !r->has_run) && resume_dir_checkpoint(&r->dir))
 		tell_of_checkpoint(r);
 	else
-		remove_directory(r);
+		remove_directory(r, !status);
 	return status;
 }
 
@@ -352,7 +363,7 @@ static int obey_signal(struct run *r)
 {
 	if (!r->options->dir && slurm_ask(&r->slurm).phase == SLURM_CANCELLED) {
 		kill_job(r);
-		remove_directory(r);
+		remove_directory(r, false);
 		return 128 + r->end_signal;
 	}
 	if (was_cgroup_signalled(r)) {
@@ -400,8 +411,33 @@ static int open_outputs(struct run *r)
 	return error;
 }
 
+/* Slurm runs the whole batch script again. These of its effects can spoil a result. */
+static void warn_of_rerun(struct run *r)
+{
+	const char *open_mode = getenv("SLURM_OPEN_MODE") ?: "";
+
+	if (r->is_fresh && r->slurm.nr_restarts && siblings_count_saved(&r->dir, false))
+		print_error("cfs run: warning: this command starts from its beginning, and the job "
+			    "has a checkpoint of another: "
+			    "keep arguments and redirections the same in each run, and put several "
+			    "steps into one script for --resume\n");
+	if (r->is_fresh)
+		return;
+	/* Without a script, the pipe is srun's. */
+	if ((r->outputs[0].repeats || r->outputs[1].repeats) &&
+	    (r->slurm.script || *open_mode == 'a'))
+		print_error("cfs run: warning: a pipe gets the output of earlier runs again, so a "
+			    "reader that appends has it twice: redirect to a file instead\n");
+	ask_slurm(r);
+	/* squeue rounds to seconds. */
+	if (r->state.phase && r->state.used_s != UINT64_MAX && !r->files)
+		closed_files_warn_shortened(&r->dir, r->state.used_s + 2);
+}
+
+/* A command that has finished in an earlier run only delivers its output. */
 static int start(struct run *r)
 {
+	const bool has_finished = siblings_take_finished(&r->dir, &r->slurm);
 	int error = open_outputs(r);
 
 	r->signals = open_signals();
@@ -414,15 +450,19 @@ static int start(struct run *r)
 			    "put exec before cfs run\n",
 			    strerror(-error));
 	r->times = (struct timetable){ monotonic_ms(), r->options->every_s * UINT64_C(1000) };
-	r->is_fresh = !resume_dir_checkpoint(&r->dir);
-	r->stub = launch_job(r->options, &r->dir, &r->started);
+	r->is_fresh = !has_finished && !resume_dir_checkpoint(&r->dir);
+	closed_files_note_outputs(&r->dir, r->slurm.script);
+	if (*r->slurm.id)
+		warn_of_rerun(r);
+	r->has_run = has_finished;
+	r->stub = has_finished ? 0 : launch_job(r->options, &r->dir, &r->started);
 	return r->stub < 0 ? r->stub : 0;
 }
 
 int resume_run(const struct resume_options *options)
 {
 	_cleanup_free_ char *files = options->files ? realpath(options->files, NULL) : NULL;
-	struct run r = { options, files };
+	struct run r = { options, files, .started = -1 };
 	int result;
 
 	if (options->files && !files) {

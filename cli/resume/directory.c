@@ -22,6 +22,7 @@
 #define LOCK_FILE "cfs-resume.lock"
 
 enum { LOCK_POLL_MS = 250, SILENT_WAIT_MS = 60000 };
+enum { DEAD_AFTER_S = 2 * RESUME_HEARTBEAT_MS / 1000 }; /* since its last heartbeat */
 
 static bool refuse(const char *path, const char *why)
 {
@@ -80,23 +81,30 @@ bool resume_dir_take_clean_end(const struct resume_dir *d)
 	return !unlinkat(d->fd, "clean-end", 0);
 }
 
-static void clear(const struct resume_dir *d)
+void resume_dir_discard_checkpoints(const struct resume_dir *d)
 {
-	static const char *const files[] = { "command",	    "clean-end", "stdin",      "stdout",
-					     "stdout.sent", "stderr",	 "stderr.sent" };
-
 	discard(d, "previous");
 	discard(d, "checkpoint");
 	resume_dir_discard_partial(d);
+}
+
+void resume_dir_start_over(const struct resume_dir *d)
+{
+	static const char *const files[] = { "finished",    "clean-end", "outputs",
+					     "sizes",	    "stdin",	 "stdout",
+					     "stdout.sent", "stderr",	 "stderr.sent" };
+
+	resume_dir_discard_checkpoints(d);
 	for (size_t i = 0; i < ARRAY_LEN(files); i++)
 		unlinkat(d->fd, files[i], 0);
 }
 
 void resume_dir_remove(struct resume_dir *d)
 {
-	clear(d);
+	resume_dir_start_over(d);
+	unlinkat(d->fd, "command", 0);
 	unlinkat(d->fd, LOCK_FILE, 0);
-	close(TAKE_FD(d->lock));
+	cleanup_close_p(&(int){ TAKE_FD(d->lock) });
 	rmdir(d->path);
 }
 
@@ -116,12 +124,11 @@ bool resume_dir_is_in_cluster(int fd)
 	return !fstat(fd, &st) && plan_devs_has(&cfs, st.st_dev);
 }
 
-bool resume_dir_is_unused(const char *path)
+bool resume_dir_is_locked(const char *path)
 {
 	_cleanup_close_ int lock = open(PATH_JOIN(path, LOCK_FILE), O_RDONLY | O_CLOEXEC);
 
-	return lock >= 0 && !flock(lock, LOCK_SH | LOCK_NB) &&
-	       !access(PATH_JOIN(path, "checkpoint"), F_OK);
+	return lock >= 0 && flock(lock, LOCK_SH | LOCK_NB);
 }
 
 static bool is_empty(const char *path)
@@ -148,7 +155,7 @@ static bool take_lock(struct resume_dir *d, bool waits)
 
 		if ((!is_locked && errno != EWOULDBLOCK) || fstat(d->lock, &now))
 			return refuse(d->path, strerror(errno));
-		d->last_alive = now.st_mtime;
+		d->last_write = now.st_mtime + DEAD_AFTER_S;
 		if (!now.st_nlink)
 			return refuse(d->path, "another run has just finished this job");
 		if (is_locked)
@@ -183,7 +190,7 @@ static bool take_command(const struct resume_dir *d, const char *command, size_t
 	if (resume_dir_checkpoint(d))
 		return refuse(d->path, "its checkpoint is of another command or working directory: "
 				       "run that command, or remove the directory");
-	clear(d);
+	resume_dir_start_over(d);
 	r = file_replace(d->path, "command", wanted, size, 0600);
 	return !r || refuse(d->path, strerror(-r));
 }

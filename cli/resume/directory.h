@@ -9,12 +9,13 @@
 #include <time.h>
 
 enum { RESUME_HEARTBEAT_MS = 5000 };
-enum { RESUME_COPIES_MAX = 32 << 20 }; /* bytes of a checkpoint's list of open files */
+#define RESUME_DIR_PREFIX "cfs-resume-" /* of the default names */
 
 struct resume_dir {
 	char path[PATH_MAX];
 	int fd, lock;
-	time_t last_alive; /* of the run before this one */
+	size_t shared_len; /* Its siblings' names begin with so much of its own. 0: it has none. */
+	time_t last_write; /* The run before this one has written nothing later. */
 };
 
 /*
@@ -24,8 +25,8 @@ struct resume_dir {
 bool resume_dir_open(struct resume_dir *d, const char *path, const char *command, size_t len,
 		     bool waits);
 bool resume_dir_is_in_cluster(int fd);
-/* Has it a checkpoint, and no live run? */
-bool resume_dir_is_unused(const char *path);
+/* Has it a live run? */
+bool resume_dir_is_locked(const char *path);
 /* Shows other runs that this one lives. False: the lock is lost. */
 bool resume_dir_heartbeat(const struct resume_dir *d);
 /* The name of the newest complete checkpoint, or NULL. */
@@ -37,6 +38,9 @@ void resume_dir_discard_partial(const struct resume_dir *d);
 int resume_dir_commit(const struct resume_dir *d, struct timespec begun, bool is_last);
 /* True, once, if the run before this one did nothing after its checkpoint. */
 bool resume_dir_take_clean_end(const struct resume_dir *d);
+void resume_dir_discard_checkpoints(const struct resume_dir *d);
+/* Removes all that earlier runs of the command have left. */
+void resume_dir_start_over(const struct resume_dir *d);
 /* Removes its own files, and the directory if it is empty then. */
 void resume_dir_remove(struct resume_dir *d);
 

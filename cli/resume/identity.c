@@ -13,7 +13,6 @@
 
 #include "cli/resume/script.h"
 #include "common/cleanup.h"
-#include "common/dir.h"
 #include "common/escape.h"
 #include "common/proc.h"
 #include "common/text_file.h"
@@ -59,40 +58,24 @@ static const char *default_parent(void)
 	return fd >= 0 && resume_dir_is_in_cluster(fd) && !access(dir, W_OK) ? dir : ".";
 }
 
-unsigned identity_count_unused(const struct slurm_job *job)
-{
-	const char *parent = default_parent();
-	_cleanup_dir_ DIR *dir = opendir(parent);
-	char prefix[128];
-	unsigned nr = 0;
-
-	snprintf(prefix, sizeof(prefix), "cfs-resume-%s-", job->id);
-	DIR_FOREACH(dir, e)
-		nr += !strncmp(e->d_name, prefix, strlen(prefix)) &&
-		      resume_dir_is_unused(PATH_JOIN(parent, e->d_name));
-	return nr;
-}
-
 static bool open_directory(const struct resume_options *o, const struct slurm_job *job,
 			   const struct wire_writer *command, uint64_t key, struct resume_dir *d)
 {
 	char path[2 * PATH_MAX];
+	const char *rank = strstr(job->part, "rank");
 
 	if (o->dir && *job->part)
 		mkdir(o->dir, 0700);
 	if (o->dir)
 		snprintf(path, sizeof(path), "%s%s%s", o->dir, *job->part ? "/" : "", job->part);
 	else
-		snprintf(path, sizeof(path), "%s/cfs-resume-%s-%016" PRIx64, default_parent(),
-			 job->id, key);
-	if (!resume_dir_open(d, path, (const char *)command->buf, command->len, job->nr_restarts))
-		return false;
-	if (!o->dir && job->nr_restarts && !resume_dir_checkpoint(d) && identity_count_unused(job))
-		print_error("cfs run: warning: this command starts from its beginning, and the job "
-			    "has a checkpoint of another: "
-			    "keep arguments and redirections the same in each run, and put several "
-			    "steps into one script for --resume\n");
-	return true;
+		snprintf(path, sizeof(path), "%s/" RESUME_DIR_PREFIX "%s-%016" PRIx64,
+			 default_parent(), job->id, key);
+	if (!o->dir)
+		d->shared_len = strlen(RESUME_DIR_PREFIX "-") + strlen(job->id);
+	else if (rank)
+		d->shared_len = (size_t)(rank - job->part) + strlen("rank");
+	return resume_dir_open(d, path, (const char *)command->buf, command->len, job->nr_restarts);
 }
 
 int identity_claim(const struct resume_options *o, const struct slurm_job *job,

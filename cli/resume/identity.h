@@ -10,7 +10,5 @@
 /* Opens that directory. Returns the pipe of a sentinel (script.h), or -1 after saying why. */
 int identity_claim(const struct resume_options *o, const struct slurm_job *job,
 		   struct resume_dir *ret_dir);
-/* The checkpoints of JOB that no command has continued. */
-unsigned identity_count_unused(const struct slurm_job *job);
 
 #endif

@@ -16,7 +16,7 @@
 #include "common/text_file.h"
 #include "migrate/dump/saved.h"
 
-enum { PIECE = 256 << 10, DEAD_AFTER_S = 30 /* since its last heartbeat */ };
+enum { PIECE = 256 << 10, LIST_MAX = 32 << 20 };
 
 /* Does FILE have all of PART at OFFSET? */
 static bool contains(int file, off_t offset, int part)
@@ -67,12 +67,37 @@ static int judge(const struct resume_dir *d, const char *checkpoint,
 		return 1;
 	if (path_is_within(f->path, d->path))
 		return 0;
-	if (now.st_mtime <= d->last_alive + DEAD_AFTER_S)
+	if (now.st_mtime <= d->last_write)
 		return copy_end(d, f->path, file, then.st_size);
 	print_error("cfs run: warning: other programs append to %s, so it stays as it is, and may "
 		    "get some lines of this job twice\n",
 		    f->path);
 	return 1;
+}
+
+/* RET_LIST reads from RET_BYTES, which the caller frees. */
+static int load_list(const char *checkpoint_path, char **ret_bytes, struct wire_reader *ret_list)
+{
+	size_t len;
+	const int r = file_load(checkpoint_path, "copies", LIST_MAX, ret_bytes, &len);
+
+	if (!r)
+		*ret_list = wire_reader_of(&(struct wire_blob){ *ret_bytes, (uint32_t)len });
+	return r;
+}
+
+bool open_files_has(const char *checkpoint_path, uint64_t ino)
+{
+	_cleanup_free_ char *copies = NULL;
+	struct msg_move_file_req f;
+	struct wire_reader list;
+
+	if (load_list(checkpoint_path, &copies, &list))
+		return false;
+	while (saved_next_message(&list, MSG_move_file, &f) > 0)
+		if (f.move == ino)
+			return true;
+	return false;
 }
 
 int open_files_prepare(const struct resume_dir *d, const char *checkpoint, bool ended_cleanly,
@@ -81,13 +106,8 @@ int open_files_prepare(const struct resume_dir *d, const char *checkpoint, bool 
 	_cleanup_free_ char *copies = NULL;
 	struct msg_move_file_req f;
 	struct wire_reader list;
-	size_t len;
-	int r = file_load(PATH_JOIN(d->path, checkpoint), "copies", RESUME_COPIES_MAX, &copies,
-			  &len);
+	int r = load_list(PATH_JOIN(d->path, checkpoint), &copies, &list);
 
-	if (r)
-		return r;
-	list = wire_reader_of(&(struct wire_blob){ copies, (uint32_t)len });
 	while (r >= 0 && saved_next_message(&list, MSG_move_file, &f) > 0) {
 		r = judge(d, checkpoint, &f, ended_cleanly);
 		wire_put_u8(kept, &(uint8_t){ r > 0 });
@@ -102,10 +122,10 @@ static void check_cut(const char *dir, off_t offset)
 			    copy = open(bytes, O_RDONLY | O_CLOEXEC);
 	char path[PATH_MAX] = "";
 
-	if (file >= 0 && copy >= 0 && !contains(file, offset, copy)) {
+	if (copy >= 0 ? !contains(file, offset, copy) : errno != ENOENT) {
 		text_file_read_link(link, path, sizeof(path));
-		print_error("cfs run: warning: a restart has cut the end off %s, and the job has "
-			    "not written the same again. "
+		print_error("cfs run: warning: a restart has cut the end off %s, and it is not "
+			    "there again. "
 			    "If other programs append to that file, find their lines in %s\n",
 			    path, bytes);
 		return;

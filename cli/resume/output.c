@@ -102,6 +102,7 @@ int output_open(struct output *o, int dir, const char *name, int to, bool repeat
 	read_header(o);
 	o->is_file = S_ISREG(stream.st_mode);
 	o->sent = (uint64_t)MAX(record.st_size - HEADER, 0);
+	o->repeats = repeats && !o->is_file && o->sent;
 	if (o->is_file)
 		o->sent = count_in_file(o, (uint64_t)stream.st_size);
 	else if (repeats)

@@ -13,6 +13,7 @@ struct output {
 	int to, spool;
 	int record; /* a header, and the last bytes that were sent, at their offsets */
 	bool is_file;
+	bool repeats; /* It is a pipe that gets the output of earlier runs again. */
 	uint64_t at; /* in the spool */
 	uint64_t sent; /* beyond `at` while the job repeats what an earlier run has sent */
 	uint64_t spool_size; /* at the last look */

@@ -16,9 +16,10 @@
 #include "migrate/process/tree.h"
 
 #define SQUEUE_FORMAT \
-	"--Format=State:|,TimeLeft:|,Requeue:|,BatchFlag:|,RestartCnt:|,PreemptTime:|,Reason:|"
+	"--Format=State:|,TimeLeft:|,Requeue:|,BatchFlag:|,RestartCnt:|,PreemptTime:|,Reason:|," \
+	"TimeUsed:|"
 
-enum { STATE, TIME_LEFT, REQUEUE, BATCH, RESTARTS, PREEMPTED, REASON, NR_FIELDS };
+enum { STATE, TIME_LEFT, REQUEUE, BATCH, RESTARTS, PREEMPTED, REASON, TIME_USED, NR_FIELDS };
 enum { ASK_S = 5, REQUEUE_S = 60 };
 
 static bool parse_number(const char *text, uint64_t *ret_number)
@@ -135,7 +136,8 @@ struct slurm_state slurm_parse(char *line, uint64_t nr_restarts)
 		return (struct slurm_state){ SLURM_UNKNOWN };
 	return (struct slurm_state){ phase_of(fields, count > nr_restarts),
 				     *fields[REQUEUE] != '0' && *fields[BATCH] != '0',
-				     parse_duration(fields[TIME_LEFT]) };
+				     parse_duration(fields[TIME_LEFT]),
+				     parse_duration(fields[TIME_USED]) };
 }
 
 struct slurm_state slurm_ask(const struct slurm_job *job)

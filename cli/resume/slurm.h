@@ -25,6 +25,7 @@ struct slurm_state {
 	} phase;
 	bool can_requeue;
 	uint64_t left_s; /* UINT64_MAX: no limit */
+	uint64_t used_s; /* by this run; UINT64_MAX: unknown */
 };
 
 struct slurm_job slurm_find_job(void);

@@ -38,6 +38,8 @@ must_be "the status" "$(interrupt node2 "$job >>a.out 2>&1" 'grep -qs "^30 " a.o
 user node1 "rm a.hold; cfs run $job >a.out 2>&1"
 must_equal_twin a out open closed
 
+end_if_short
+
 step "a job that is killed continues from its last checkpoint, and warns of closed files"
 job="--resume=saved --every 1 python3 sim b 60 >>b.out"
 must_be "the status" "$(interrupt node1 "$job" 'test -s b.starts -a saved/checkpoint -nt b.starts && sleep 0.5 && touch later' KILL)" 137
@@ -74,7 +76,7 @@ user node2 "grep KillMode why && rm why"
 must_be "the output" "$(user node1 "touch end; cfs run $job; cat unit.out")" runs
 
 step "what others append to an open file is not lost"
-job="--resume=saved sh -c 'exec 3>>all; echo first >&3; echo runs; until [ -e last ]; do sleep 0.1; done; echo last >&3' >all.out"
+job="--resume=saved sh -c 'exec 3>>all; echo first >&3; echo runs; until [ -e last ]; do sleep 0.1; done; echo last >&3; mv all renamed' >all.out"
 must_be "the status" "$(interrupt node1 "$job" 'test -s all.out' TERM)" 143
 user node2 "echo other >>all; rm all.out"
 must_be "the status" "$(interrupt node2 "$job" 'test -s all.out' KILL)" 137
@@ -87,6 +89,11 @@ job="--resume=saved sh -c 'mkdir /tmp/own; yes | head -c 70M >/tmp/own/f; echo r
 	wc -c </tmp/own/f; rm -r /tmp/own; test ! -e /tmp/foreign' >tmp.out"
 must_be "the status" "$(interrupt node1 "$job" 'test -s tmp.out && touch /tmp/foreign' TERM)" 143
 user node2 "touch tmp; cfs run $job && grep -x $((70 << 20)) tmp.out"
+
+step "it has them all, even if they are too many to list"
+job="--resume=saved bash -c 'touch /tmp/many.{1..300}; echo runs; until [ -e many ]; do sleep 0.1; done; rm /tmp/many.{1..300}' >many.out"
+must_be "the status" "$(interrupt node1 "$job" 'test -s many.out' TERM)" 143
+user node2 "touch many; cfs run $job"
 
 step "one directory serves one run at a time"
 job="--resume=saved sh -c 'echo runs; exec sleep 1000' >one.out"

@@ -40,6 +40,7 @@ lab up 3
 slurm_start
 on node1 cp "$CFS_SRCDIR/tests/lib/long_computation.py" /cluster/ada/sim
 as_ada touch {preempted,cancelled,task1,task2,left,right}.hold
+on node1 install -d -o ada /cluster/careless
 long=$(submit long "python3 sim long 1050 closes" --time 1 --nodelist node1)
 changing=$(submit changing 'sleep 1000.$SLURM_RESTART_COUNT' --time 1 --nodelist node1)
 raised=$(submit raised "python3 sim raised 600" --time 1 --nodelist node1)
@@ -51,8 +52,13 @@ preempted=$(submit preempted "--every 1h python3 sim preempted 300 closes" --nod
 array=$(submit task%a '--every 1h python3 sim task$SLURM_ARRAY_TASK_ID 100 closes' --array 1-2 --nodelist node2)
 cancelled=$(submit cancelled "--every 1h python3 sim cancelled 100" --nodelist node2)
 both=$(submit both "--every 1h python3 sim left 100 >left.out &
+until [ -s left.out ]; do sleep 0.1; done
+cfs run --resume python3 sim brief 10 >brief.out
 cfs run --resume --every 1h python3 sim right 100 >right.out; wait" --nodelist node2)
-for name in preempted cancelled task1 task2 left right; do eventually 30 "$name runs" has_printed $name 5; done
+careless=$(as_ada sbatch --parsable --requeue --nodelist node2 --chdir /cluster/careless --output said --wrap \
+	'touch c.hold; [ -z "$SLURM_RESTART_COUNT" ] || rm c.hold; echo header >c.closed
+	cfs run --resume --every 1h python3 ../ada/sim c 100 closes | tee -a c.out')
+for name in preempted cancelled task1 task2 left right ../careless/c; do eventually 30 "$name runs" has_printed $name 5; done
 as_ada srun --partition urgent --nodelist node2 --cpus-per-task 8 true
 as_ada rm {preempted,task1,task2,left,right}.hold
 
@@ -92,8 +98,12 @@ must_equal_twin "$preempted" preempted 300 open closed
 for task in 1 2; do must_equal_twin "${array}_$task" task$task 100 open closed; done
 for job in "$preempted" "$array"_{1,2}; do must_be "the restarts of $job" "$(field "$job" RestartCnt)" 1; done
 eventually 200 "the job with two commands is complete" has_field "$both" State COMPLETED
-must_be "its output" "$(as_ada cat both.out {left,right}.starts | xargs)" "begin end 0 start start"
+must_be "its output" "$(as_ada cat both.out {left,right,brief}.starts | xargs)" "begin end 0 start start start"
+as_ada cmp brief.out brief.open
 for name in left right; do as_ada cmp $name.out task1.open; done
+eventually 200 "the job that spoils its files is complete" has_field "$careless" State COMPLETED
+said=$(as_ada cat /cluster/careless/said)
+[[ $said == *"a pipe gets the output of earlier runs again"*"c.closed was shortened"* ]] || fail "it said: $said"
 must_equal_twin "$raised" raised 600
 must_be "the restarts after the limit was raised" "$(field "$raised" RestartCnt)" 0
 eventually 200 "the job whose command changes has ended" has_field "$changing" State COMPLETED

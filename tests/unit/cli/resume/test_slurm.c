@@ -15,24 +15,26 @@ static struct slurm_state parse(const char *text)
 
 Test(slurm, tells_why_a_job_ends)
 {
-	cr_assert_eq(parse("RUNNING|0:59|1|1|1|N/A|None|").phase, SLURM_RUNNING);
-	cr_assert_eq(parse("COMPLETING|0:59|1|1|2|N/A|None|").phase, SLURM_REQUEUED);
-	cr_assert_eq(parse("COMPLETING|INVALID|1|1|1|N/A|TimeLimit|").phase, SLURM_TIMED_OUT);
-	cr_assert_eq(parse("COMPLETING|0:59|1|1|1|N/A|None|").phase, SLURM_CANCELLED);
-	cr_assert_eq(parse("COMPLETING|0:59|1|1|1|2027-01-01T10:00:00|None|").phase, SLURM_ENDING);
-	cr_assert_eq(parse("COMPLETING|0:59|0|1|1|N/A|NodeDown|").phase, SLURM_ENDING);
+	cr_assert_eq(parse("RUNNING|0:59|1|1|1|N/A|None|2:03|").phase, SLURM_RUNNING);
+	cr_assert_eq(parse("COMPLETING|0:59|1|1|2|N/A|None|2:03|").phase, SLURM_REQUEUED);
+	cr_assert_eq(parse("COMPLETING|INVALID|1|1|1|N/A|TimeLimit|2:03|").phase, SLURM_TIMED_OUT);
+	cr_assert_eq(parse("COMPLETING|0:59|1|1|1|N/A|None|2:03|").phase, SLURM_CANCELLED);
+	cr_assert_eq(parse("COMPLETING|0:59|1|1|1|2027-01-01T10:00:00|None|2:03|").phase,
+		     SLURM_ENDING);
+	cr_assert_eq(parse("COMPLETING|0:59|0|1|1|N/A|NodeDown|2:03|").phase, SLURM_ENDING);
 	cr_assert_eq(parse("COMPLETING|0:59|1|1|1|N/A").phase, SLURM_UNKNOWN);
 	cr_assert_eq(parse("").phase, SLURM_UNKNOWN);
 }
 
 Test(slurm, reads_the_limit_and_the_right_to_requeue)
 {
-	cr_assert_eq(parse("RUNNING|2-03:04:05|1|1|1|N/A|None|").left_s, 183845);
-	cr_assert_eq(parse("RUNNING|UNLIMITED|1|1|1|N/A|None|").left_s, UINT64_MAX);
-	cr_assert_eq(parse("RUNNING|INVALID|1|1|1|N/A|None|").left_s, UINT64_MAX);
-	cr_assert(parse("RUNNING|1:00|1|2|1|N/A|None|").can_requeue);
-	cr_assert_not(parse("RUNNING|1:00|0|1|1|N/A|None|").can_requeue);
-	cr_assert_not(parse("RUNNING|1:00|1|0|1|N/A|None|").can_requeue);
+	cr_assert_eq(parse("RUNNING|2-03:04:05|1|1|1|N/A|None|2:03|").left_s, 183845);
+	cr_assert_eq(parse("RUNNING|1:00|1|1|1|N/A|None|2:03|").used_s, 123);
+	cr_assert_eq(parse("RUNNING|UNLIMITED|1|1|1|N/A|None|2:03|").left_s, UINT64_MAX);
+	cr_assert_eq(parse("RUNNING|INVALID|1|1|1|N/A|None|2:03|").left_s, UINT64_MAX);
+	cr_assert(parse("RUNNING|1:00|1|2|1|N/A|None|2:03|").can_requeue);
+	cr_assert_not(parse("RUNNING|1:00|0|1|1|N/A|None|2:03|").can_requeue);
+	cr_assert_not(parse("RUNNING|1:00|1|0|1|N/A|None|2:03|").can_requeue);
 }
 
 Test(timetable, slow_saves_come_rarely_and_begin_early)

@@ -16,9 +16,14 @@ with open(sys.argv[1]) as file:
     text = file.read()
 missing = set(re.findall(r"cfs_\w+", text)) - set(labels_of)
 assert not missing, f"the dashboard uses {missing}, of which there is no sample"
+ignored = {name for name in labels_of if re.match(r"cfs_quota_.*_limit", name) and name not in text}
+assert not ignored, f"the dashboard ignores the limits {ignored}"
 
 rules = []
 for panel in json.loads(text)["panels"]:
+    if panel["type"] == "stat":
+        base = panel["fieldConfig"]["defaults"]["thresholds"]["steps"][0]
+        assert base["color"] != "green", f"{panel['title']} is green without data"
     for target in panel["targets"]:
         query = target["expr"].replace("$__rate_interval", "1m")
         lists = re.findall(r"by \((.*?)\)", query) + re.findall(r'(\w+)="', query)

@@ -42,7 +42,7 @@ for sample in 'copies_running{cluster="cfs",name="web",uid="0"} 2' 'copies_wante
 	'restarts_total{cluster="cfs",name="web",uid="0",copy="2"} 0'; do
 	eventually 20 "cfs_job_$sample" has_metric node2 "cfs_job_$sample"
 done
-on node1 cfs quota set --user 1000 2M --soft-files 7
+on node1 cfs quota set --user 1000 2M --soft 1M --files 9 --soft-files 7
 on node1 cfs quota set --cluster --user 1000 3M
 on node1 mkdir $'/cluster/caf\351'
 on node1 cfs quota set --tree $'/cluster/caf\351' 1M

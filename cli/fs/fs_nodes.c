@@ -43,20 +43,28 @@ static size_t nr_copies_on(const struct config *c, uint32_t node)
 	return nr;
 }
 
+/* STORES: the nodes that store files after the drain. */
+static void tell_of_fewer_replicas(const struct config *c, const struct config_node *node, size_t stores, const char *verb)
+{
+	size_t short_of = 0;
+
+	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++)
+		short_of += config_fs_is_member(fs, node->id) && fs->copies > stores;
+	if (short_of)
+		printf("%s: no other node can take %zu of its replicas, so those filesystems %s with %s\n", node->name, short_of, verb,
+		       stores == 1 ? "ONE REPLICA" : "one replica fewer");
+}
+
 static void announce_leaving(const struct config *c, const struct config_node *node)
 {
-	size_t served = 0, short_of = 0, stores = config_nr_stores(c);
+	size_t served = 0;
 
-	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++) {
+	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++)
 		served += fs->server == node->id;
-		short_of += config_fs_is_member(fs, node->id) && fs->copies > stores;
-	}
 	if (nr_copies_on(c, node->id))
 		printf("%s: moving away its servers (%zu) and replicas (%zu); this continues in the background\n", node->name, served,
 		       nr_copies_on(c, node->id));
-	if (short_of)
-		printf("%s: no other node can take %zu of its replicas, so those filesystems continue with %s\n", node->name, short_of,
-		       stores == 1 ? "ONE REPLICA" : "one replica fewer");
+	tell_of_fewer_replicas(c, node, config_nr_stores(c), "continue");
 	fflush(stdout);
 }
 
@@ -150,6 +158,7 @@ int fs_check_drain(const struct cli_node *n, const struct config_node *node)
 		refuse_last_store("drain", node);
 		return 1;
 	}
+	tell_of_fewer_replicas(n->config, node, config_nr_stores(n->config) - (node->use == NODE_STORES), "would continue");
 	printf("%s: a drain would move away its replicas (%zu); nothing is changed\n", node->name, nr_copies_on(n->config, node->id));
 	return 0;
 }

@@ -23,6 +23,7 @@
 #include "common/proc.h"
 #include "migrate/plan/files.h"
 #include "migrate/plan/replaced.h"
+#include "migrate/process/cgroup.h"
 #include "migrate/process/rights.h"
 #include "migrate/dump/long_work.h"
 #include "migrate/dump/saved_dir.h"
@@ -573,6 +574,8 @@ static void save_and_kill(uv_work_t *w)
 		write_rest(w);
 	for (size_t i = s->tree.nr; !s->save->error && i--;)
 		kill(s->tree.procs[i].pid, SIGKILL);
+	if (!s->save->error && *s->rec.cgroup)
+		cgroup_await_empty(s->rec.cgroup);
 }
 
 void source_save_files(struct source *s)

@@ -126,6 +126,12 @@ int cgroup_leave(const char *dir)
 	return r;
 }
 
+void cgroup_await_empty(const char *dir)
+{
+	for (int i = 0; i < 500 && text_file_number(PATH_JOIN(dir, "cgroup.events"), "populated ", 10); i++)
+		usleep(10000);
+}
+
 int cgroup_freeze(const char *dir, bool frozen)
 {
 	return text_file_write(PATH_JOIN(dir, "cgroup.freeze"), frozen ? "1" : "0");

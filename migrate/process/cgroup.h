@@ -24,6 +24,8 @@ int cgroup_join(const char *dir, pid_t pid);
 int cgroup_enter(const char *dir, struct tree *t);
 /* Back to where it was (the parent directory), and DIR removed. A missing DIR is fine. */
 int cgroup_leave(const char *dir);
+/* Waits up to five seconds for killed processes, which cgroup_leave() cannot move. */
+void cgroup_await_empty(const char *dir);
 int cgroup_freeze(const char *dir, bool frozen);
 
 /*

@@ -451,6 +451,10 @@ static int start(struct run *r)
 			    strerror(-error));
 	r->times = (struct timetable){ monotonic_ms(), r->options->every_s * UINT64_C(1000) };
 	r->is_fresh = !has_finished && !resume_dir_checkpoint(&r->dir);
+	if (r->is_fresh && r->dir.was_used)
+		print_error(
+			"cfs run: warning: the last run ended before its first checkpoint, so the "
+			"job starts from its beginning: check the files to which it appends\n");
 	closed_files_note_outputs(&r->dir, r->slurm.script);
 	if (*r->slurm.id)
 		warn_of_rerun(r);

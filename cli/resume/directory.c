@@ -88,12 +88,13 @@ void resume_dir_discard_checkpoints(const struct resume_dir *d)
 	resume_dir_discard_partial(d);
 }
 
-void resume_dir_start_over(const struct resume_dir *d)
+void resume_dir_start_over(struct resume_dir *d)
 {
 	static const char *const files[] = { "finished",    "clean-end", "outputs",
 					     "sizes",	    "stdin",	 "stdout",
 					     "stdout.sent", "stderr",	 "stderr.sent" };
 
+	d->was_used = false;
 	resume_dir_discard_checkpoints(d);
 	for (size_t i = 0; i < ARRAY_LEN(files); i++)
 		unlinkat(d->fd, files[i], 0);
@@ -170,7 +171,7 @@ static bool take_lock(struct resume_dir *d, bool waits)
 
 /* A checkpoint names the spools by their paths, so the directory's path is a part of the command.
  */
-static bool take_command(const struct resume_dir *d, const char *command, size_t len)
+static bool take_command(struct resume_dir *d, const char *command, size_t len)
 {
 	const size_t path_size = strlen(d->path) + 1, size = path_size + len;
 	_cleanup_free_ char *wanted = malloc(size), *stored = NULL;
@@ -180,7 +181,8 @@ static bool take_command(const struct resume_dir *d, const char *command, size_t
 	if (!wanted || (r && r != -ENOENT))
 		return refuse(d->path, strerror(wanted ? -r : ENOMEM));
 	memcpy(mempcpy(wanted, d->path, path_size), command, len);
-	if (!r && stored_len == size && !memcmp(stored, wanted, size))
+	d->was_used = !r && stored_len == size && !memcmp(stored, wanted, size);
+	if (d->was_used)
 		return true;
 	if (!r && resume_dir_checkpoint(d) && strcmp(stored, d->path) != 0) {
 		print_error("cfs run: --resume: %s was moved or copied: rename it to %s\n", d->path,

@@ -14,6 +14,7 @@ enum { RESUME_HEARTBEAT_MS = 5000 };
 struct resume_dir {
 	char path[PATH_MAX];
 	int fd, lock;
+	bool was_used; /* by an earlier run of the same command */
 	size_t shared_len; /* Its siblings' names begin with so much of its own. 0: it has none. */
 	time_t last_write; /* The run before this one has written nothing later. */
 };
@@ -40,7 +41,7 @@ int resume_dir_commit(const struct resume_dir *d, struct timespec begun, bool is
 bool resume_dir_take_clean_end(const struct resume_dir *d);
 void resume_dir_discard_checkpoints(const struct resume_dir *d);
 /* Removes all that earlier runs of the command have left. */
-void resume_dir_start_over(const struct resume_dir *d);
+void resume_dir_start_over(struct resume_dir *d);
 /* Removes its own files, and the directory if it is empty then. */
 void resume_dir_remove(struct resume_dir *d);
 

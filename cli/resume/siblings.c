@@ -66,7 +66,7 @@ static bool has_finished_in_this_run(const char *path, const struct slurm_job *j
 	return !file_load(path, "finished", RUN_NAME_MAX, &stored, &len) && !strcmp(stored, run);
 }
 
-bool siblings_take_finished(const struct resume_dir *d, const struct slurm_job *job)
+bool siblings_take_finished(struct resume_dir *d, const struct slurm_job *job)
 {
 	if (has_finished_in_this_run(d->path, job))
 		resume_dir_start_over(d);

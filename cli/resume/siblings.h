@@ -12,7 +12,7 @@
 /* Counts the checkpoints. With ONLY_UNUSED, those that no command has continued. */
 unsigned siblings_count_saved(const struct resume_dir *d, bool only_unused);
 /* Has D's command finished in an earlier run? If it has in this run, it begins anew. */
-bool siblings_take_finished(const struct resume_dir *d, const struct slurm_job *job);
+bool siblings_take_finished(struct resume_dir *d, const struct slurm_job *job);
 /* 0 or -errno. */
 int siblings_mark_finished(const struct resume_dir *d, const struct slurm_job *job);
 /* Removes all directories if all commands have finished in this run. */

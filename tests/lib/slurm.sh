@@ -67,6 +67,7 @@ slurm_configure() # NODE
 	PreemptType=preempt/partition_prio
 	PreemptMode=REQUEUE
 	SlurmdTimeout=30
+	KillWait=120
 	MinJobAge=3600
 	NodeName=node[1-3] NodeAddr=10.99.0.[1-3] CPUs=8 RealMemory=4000
 	PartitionName=normal Nodes=ALL Default=YES PriorityTier=1

@@ -48,6 +48,12 @@ said=$(user node2 "rm b.hold; cfs run 2>&1 $job")
 [[ $said == *"has changed since the checkpoint"* ]] || fail "it said: $said"
 must_equal_twin b out open
 
+step "a job that is killed before its first checkpoint says that it starts over"
+job="--resume=saved --every 1h sh -c 'echo runs; until [ -e early ]; do sleep 0.1; done' >early.out"
+must_be "the status" "$(interrupt node1 "$job" 'test -s early.out' KILL)" 137
+said=$(user node2 "touch early; cfs run 2>&1 $job")
+[[ $said == *"starts from its beginning"* ]] || fail "it said: $said"
+
 step "--files takes closed files back"
 user node1 "mkdir d; mv c.hold d"
 job="--resume=saved --every 1 --files d python3 sim d/c 60 closes >/dev/null"
@@ -123,3 +129,4 @@ must_fail "add --pair" user node1 "cfs run --res --e 200 true"
 must_fail "add --resume" user node1 "cfs run --every 1m true"
 must_be "the status" "$(user node1 'cfs run --resume=saved no-such-program; echo $?')" 127
 user node1 "test ! -e saved"
+[[ $(lab log node1; lab log node2) != *"back out of cgroup"* ]] || fail "a checkpoint has left its cgroup behind"

@@ -58,9 +58,15 @@ cfs run --resume --every 1h python3 sim right 100 >right.out; wait" --nodelist n
 careless=$(as_ada sbatch --parsable --requeue --nodelist node2 --chdir /cluster/careless --output said --wrap \
 	'touch c.hold; [ -z "$SLURM_RESTART_COUNT" ] || rm c.hold; echo header >c.closed
 	cfs run --resume --every 1h python3 ../ada/sim c 100 closes | tee -a c.out')
-for name in preempted cancelled task1 task2 left right ../careless/c; do eventually 30 "$name runs" has_printed $name 5; done
+as_ada touch rank1.hold
+ranks=$(as_ada sbatch --parsable --requeue --nodelist node2 --ntasks 2 --output ranks.out --wrap \
+	"srun cfs run --resume --every 1h sh -c 'until [ \$SLURM_PROCID = 1 -o -s rank1.out ]; do sleep 0.1; done
+	exec python3 sim rank\$SLURM_PROCID 20 >rank\$SLURM_PROCID.out'")
+eventually 60 "one of two tasks has finished" as_ada sh -c "test -e cfs-resume-$ranks-*/finished"
+eventually 60 "one of three commands has finished" as_ada sh -c "test -e cfs-resume-$both-*/finished"
+for name in preempted cancelled task1 task2 left right rank1 ../careless/c; do eventually 30 "$name runs" has_printed $name 5; done
 as_ada srun --partition urgent --nodelist node2 --cpus-per-task 8 true
-as_ada rm {preempted,task1,task2,left,right}.hold
+as_ada rm {preempted,task1,task2,left,right,rank1}.hold
 
 step "a resumed job is in Slurm's cgroups, does not move, and ends with scancel"
 eventually 90 "the job runs again" has_field "$cancelled" State RUNNING
@@ -101,6 +107,9 @@ eventually 200 "the job with two commands is complete" has_field "$both" State C
 must_be "its output" "$(as_ada cat both.out {left,right,brief}.starts | xargs)" "begin end 0 start start start"
 as_ada cmp brief.out brief.open
 for name in left right; do as_ada cmp $name.out task1.open; done
+eventually 200 "the job with two tasks is complete" has_field "$ranks" State COMPLETED
+must_be "its output" "$(as_ada cat ranks.out rank{0,1}.starts | xargs)" "start start"
+as_ada cmp rank{0,1}.out
 eventually 200 "the job that spoils its files is complete" has_field "$careless" State COMPLETED
 said=$(as_ada cat /cluster/careless/said)
 [[ $said == *"a pipe gets the output of earlier runs again"*"c.closed was shortened"* ]] || fail "it said: $said"

@@ -114,8 +114,11 @@ int merge_write_begins(struct request *rq, struct vnode *in, bool is_owned)
 			      msg->off + msg->data.len > in->kernel_size;
 	mapped->extended_from = MIN(msg->off, in->kernel_size);
 	mapped->is_bypassed |= !rq->in_pages;
-	if (!rq->in_pages)
+	if (!rq->in_pages) {
+		mapped->direct_end = mapped->is_extended ? msg->off + msg->data.len : 0;
+		mapped->direct_ms = uv_now(rq->t->loop);
 		return 0;
+	}
 	overtake_fills(rq, in, msg->off);
 	rq->may_miss_pages = clean_filled_since(&rq->t->clean, &mapped->clean, msg->off,
 						msg->data.len, mapped->written, request_thread(rq));
@@ -168,6 +171,7 @@ bool merge_write_done(struct request *rq, struct vnode *in, const struct msg_wri
 		return false;
 	}
 	overtake_fills(rq, in, rep->off);
+	mapped->direct_ms = uv_now(rq->t->loop);
 	return clean_filled_since(all, &mapped->clean, rep->off, msg->data.len, before,
 				  request_thread(rq));
 }

@@ -6,11 +6,13 @@
 #include <unistd.h>
 
 #include "common/nsec.h"
+#include "fuse/coherence/append.h"
 #include "fuse/coherence/pages.h"
 #include "fuse/kernel/inval.h"
 
 /* A request takes about as long as reading so many bytes, and a round trip as so many requests. */
 enum { BYTES_PER_REQUEST = 4096, REQUESTS_PER_ROUND_TRIP = 16 };
+enum { WRITER_MS = 1000 }; /* for a writer to take its reply */
 
 void own_writes_note_fill(const struct request *rq, struct vnode *in)
 {
@@ -100,6 +102,26 @@ static void note_rights(const struct request *rq, struct vnode *in, const struct
 	in->own.told_nlink = (uint32_t)st->st_nlink;
 }
 
+static void make_kernel_ignore_reply(struct fstree *t, const struct vnode *in)
+{
+	vnode_notified(t->vnodes, in->ino, uv_now(t->loop));
+	inval_attr(t->m->inval, fstree_fuse_ino(t, in->ino));
+}
+
+/*
+ * A thread that gets a new size in a reply zeroes the last page beyond it, without the inode's
+ * lock. By then that page can have later appends, and its write-back would erase them. So only the
+ * writer may raise the size. For a write through the pages, the kernel sees to that itself.
+ */
+static bool is_size_left_to_writer(struct fstree *t, struct vnode *in, uint64_t size)
+{
+	if (!in->nr_mappable || !size || size != in->mapped.direct_end ||
+	    uv_now(t->loop) >= in->mapped.direct_ms + WRITER_MS)
+		return false;
+	return t->m->inval && in->rights.is_certain && !in->own.are_rights_in_doubt &&
+	       !append_end_moves(t, in);
+}
+
 bool own_writes_keep_pages(const struct request *rq, const struct wire_attr *attr, struct stat *st)
 {
 	struct fstree *t = rq->t;
@@ -108,17 +130,19 @@ bool own_writes_keep_pages(const struct request *rq, const struct wire_attr *att
 	if (!in)
 		return false;
 	note_rights(rq, in, st);
+	if (!rq->op.core.change && is_size_left_to_writer(t, in, attr->size)) {
+		make_kernel_ignore_reply(t, in);
+		return true;
+	}
 	if (rq->believed || rq->op.core.change || !is_worth_keeping(t, in, attr) ||
 	    (!rq->has_handle && !may_be_ignored(t, in, st))) {
 		in->own.mtime = in->own.told_mtime = attr->mtime;
 		return false;
 	}
 	in->own.nr_requests++;
-	if (rq->has_handle) {
+	if (rq->has_handle)
 		st->st_mtim = nsec_to_timespec(in->own.told_mtime);
-	} else {
-		vnode_notified(t->vnodes, in->ino, uv_now(t->loop));
-		inval_attr(t->m->inval, fstree_fuse_ino(t, in->ino));
-	}
+	else
+		make_kernel_ignore_reply(t, in);
 	return true;
 }

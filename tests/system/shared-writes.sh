@@ -23,6 +23,14 @@ for case in one-node copy-head copy-tail append-beside-store; do
 	check $case "$seconds" 1
 done
 
+step "appends beside stores, with threads that wait for a processor"
+runs=()
+for ((i = 0; i < 3 * $(nproc) && i < 24; i++)); do
+	check append-beside-store "$seconds" 1 &
+	runs+=($!)
+done
+for run in "${runs[@]}"; do wait "$run"; done
+
 step "two mounts"
 for case in store-and-write store-beside-write truncation append-flag append-flag-once \
 	append-pieces no-append append-beside-store extend-beside-store; do

@@ -15,9 +15,9 @@
 #include "common/text.h"
 #include "migrate/process/tree.h"
 
-#define SQUEUE_FORMAT \
-	"--Format=State:|,TimeLeft:|,Requeue:|,BatchFlag:|,RestartCnt:|,PreemptTime:|,Reason:|," \
-	"TimeUsed:|"
+static const char squeue_format[] =
+	"--Format=State:|,TimeLeft:|,Requeue:|,BatchFlag:|,RestartCnt:|,PreemptTime:|,Reason:|,"
+	"TimeUsed:|";
 
 enum { STATE, TIME_LEFT, REQUEUE, BATCH, RESTARTS, PREEMPTED, REASON, TIME_USED, NR_FIELDS };
 enum { ASK_S = 5, REQUEUE_S = 60 };
@@ -143,7 +143,7 @@ struct slurm_state slurm_parse(char *line, uint64_t nr_restarts)
 struct slurm_state slurm_ask(const struct slurm_job *job)
 {
 	const char *const args[] = { "squeue",	    "--noheader", "--states=all",
-				     SQUEUE_FORMAT, "--jobs",	  job->id,
+				     squeue_format, "--jobs",	  job->id,
 				     NULL };
 	_cleanup_close_ int output = memfd_create("squeue", MFD_CLOEXEC);
 	char line[256] = "";

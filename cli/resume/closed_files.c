@@ -20,45 +20,66 @@
 #include "common/proc.h"
 #include "common/text_file.h"
 
-enum { WALK_MS = 3000, SIZES_MAX = 64 << 20, NR_OUTPUTS = 4 };
+enum { WALK_MS = 2000, LIST_MAX = 64 << 20 };
 
 /* ---- files that a restart takes care of ---- */
 
-void closed_files_note_outputs(const struct resume_dir *d, pid_t script)
+#define _cleanup_inodes_ __attribute__((cleanup(wire_writer_release)))
+
+static void add_outputs_of(pid_t pid, struct wire_writer *inodes)
 {
-	uint8_t inodes[NR_OUTPUTS][8] = { 0 };
 	struct stat st;
 
-	for (int i = 0; i < NR_OUTPUTS; i++)
-		if (!stat(PROC_PATH("%d/fd/%d", i < 2 ? getpid() : script, 1 + i % 2), &st) &&
-		    S_ISREG(st.st_mode))
-			put_le64(inodes[i], st.st_ino);
-	file_replace(d->path, "outputs", inodes, sizeof(inodes), 0600);
+	for (int fd = STDOUT_FILENO; fd <= STDERR_FILENO; fd++)
+		if (!stat(PROC_PATH("%d/fd/%d", pid, fd), &st) && S_ISREG(st.st_mode))
+			wire_put_u64(inodes, &(uint64_t){ st.st_ino });
 }
 
-static bool is_restored_by(const char *dir, uint64_t ino)
+/* A task writes to a pipe, and srun to the file. */
+void closed_files_note_outputs(const struct resume_dir *d, pid_t script)
 {
-	_cleanup_free_ char *inodes = NULL;
-	size_t len = 0;
+	_cleanup_inodes_ struct wire_writer inodes = { 0 };
+	_cleanup_dir_ DIR *processes = opendir("/proc");
+	char name[32];
 
-	file_load(dir, "outputs", NR_OUTPUTS * sizeof(ino), &inodes, &len);
-	for (size_t at = 0; at + sizeof(ino) <= len; at += sizeof(ino))
-		if (get_le64((const uint8_t *)inodes + at) == ino)
-			return true;
-	return open_files_has(PATH_JOIN(dir, "checkpoint"), ino);
+	add_outputs_of(getpid(), &inodes);
+	add_outputs_of(script, &inodes);
+	DIR_FOREACH_NUMBER(processes, pid)
+		if (text_file_read(PROC_PATH("%d/comm", pid), name, sizeof(name)) &&
+		    !strcmp(name, "srun\n"))
+			add_outputs_of(pid, &inodes);
+	file_replace(d->path, "outputs", inodes.buf, inodes.len, 0600);
+}
+
+static void add_restored_by(const char *dir, struct wire_writer *inodes)
+{
+	_cleanup_free_ char *outputs = NULL;
+	size_t len;
+
+	if (!file_load(dir, "outputs", LIST_MAX, &outputs, &len))
+		wire_put_bytes(inodes, outputs, len - len % sizeof(uint64_t));
+	open_files_list(PATH_JOIN(dir, "checkpoint"), inodes);
 }
 
 /* By this job, or by another that was submitted from the same directory. */
-static bool is_restored(const struct resume_dir *d, uint64_t ino)
+static struct wire_writer list_restored(const struct resume_dir *d)
 {
+	const uint64_t until_ms = monotonic_ms() + WALK_MS;
 	const char *parent = PATH_JOIN(d->path, "..");
 	_cleanup_dir_ DIR *dir = opendir(parent);
+	struct wire_writer inodes = { 0 };
 
-	if (is_restored_by(d->path, ino))
-		return true;
+	add_restored_by(d->path, &inodes);
 	DIR_FOREACH(dir, e)
-		if (!fnmatch(RESUME_DIR_PREFIX "*", e->d_name, 0) &&
-		    is_restored_by(PATH_JOIN(parent, e->d_name), ino))
+		if (!fnmatch(RESUME_DIR_PREFIX "*", e->d_name, 0) && monotonic_ms() < until_ms)
+			add_restored_by(PATH_JOIN(parent, e->d_name), &inodes);
+	return inodes;
+}
+
+static bool is_listed(const struct wire_writer *inodes, uint64_t ino)
+{
+	for (size_t at = 0; at < inodes->len; at += sizeof(ino))
+		if (get_le64(inodes->buf + at) == ino)
 			return true;
 	return false;
 }
@@ -67,6 +88,7 @@ static bool is_restored(const struct resume_dir *d, uint64_t ino)
 
 struct walk {
 	FTS *tree;
+	struct wire_writer restored;
 	struct stat own_dir, since;
 	uint64_t until_ms;
 };
@@ -75,6 +97,7 @@ static void walk_release(struct walk *w)
 {
 	if (w->tree)
 		fts_close(w->tree);
+	wire_writer_release(&w->restored);
 }
 
 #define _cleanup_walk_ __attribute__((cleanup(walk_release)))
@@ -82,9 +105,10 @@ static void walk_release(struct walk *w)
 /* Over the user's files that are newer than the entry NAME of D. */
 static struct walk walk_begin(const struct resume_dir *d, const char *name)
 {
-	struct walk w = { .until_ms = monotonic_ms() + WALK_MS };
+	struct walk w = { .restored = list_restored(d) };
 	char here[] = ".";
 
+	w.until_ms = monotonic_ms() + WALK_MS;
 	if (!fstat(d->fd, &w.own_dir) && !fstatat(d->fd, name, &w.since, 0))
 		w.tree = fts_open((char *[]){ here, NULL }, FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV,
 				  NULL);
@@ -93,7 +117,8 @@ static struct walk walk_begin(const struct resume_dir *d, const char *name)
 
 static bool is_ignored(const struct walk *w, const FTSENT *e)
 {
-	return !fnmatch(RESUME_DIR_PREFIX "*", e->fts_name, 0) ||
+	return is_listed(&w->restored, e->fts_statp->st_ino) ||
+	       !fnmatch(RESUME_DIR_PREFIX "*", e->fts_name, 0) ||
 	       !fnmatch("slurm-*.out", e->fts_name, 0) ||
 	       !fnmatch(".newer-than-checkpoint-*", e->fts_name, 0) ||
 	       (e->fts_statp->st_dev == w->own_dir.st_dev &&
@@ -120,7 +145,7 @@ void closed_files_warn_later(const struct resume_dir *d, const char *checkpoint)
 	_cleanup_walk_ struct walk w = walk_begin(d, checkpoint);
 
 	for (const FTSENT *e; (e = walk_next(&w));) {
-		if (e->fts_statp->st_mtime > d->last_write || is_restored(d, e->fts_statp->st_ino))
+		if (e->fts_statp->st_mtime > d->last_write)
 			continue;
 		print_error("cfs run: warning: %s has changed since the checkpoint. If this job "
 			    "changed it, it does so again now: "
@@ -163,27 +188,29 @@ static bool was_removed(const char *path, time_t since)
 	return false;
 }
 
-static bool was_shortened(const struct resume_dir *d, const char *path, off_t size, time_t since)
+static bool was_shortened(const struct wire_writer *restored, const char *path, off_t size,
+			  time_t since)
 {
 	struct stat st;
 
 	if (stat(path, &st))
 		return errno == ENOENT && was_removed(path, since);
-	return st.st_size < size && st.st_mtime >= since && !is_restored(d, st.st_ino);
+	return st.st_size < size && st.st_mtime >= since && !is_listed(restored, st.st_ino);
 }
 
 void closed_files_warn_shortened(const struct resume_dir *d, uint64_t seconds)
 {
 	const time_t since = time(NULL) - (time_t)seconds;
+	_cleanup_inodes_ struct wire_writer restored = list_restored(d);
 	_cleanup_free_ char *sizes = NULL;
 	size_t len = 0;
 
-	file_load(d->path, "sizes", SIZES_MAX, &sizes, &len);
+	file_load(d->path, "sizes", LIST_MAX, &sizes, &len);
 	for (size_t at = 0; at < len; at += strlen(sizes + at) + 1) {
 		char *path;
 		const off_t size = strtoll(sizes + at, &path, 10);
 
-		if (!was_shortened(d, path, size, since))
+		if (!was_shortened(&restored, path, size, since))
 			continue;
 		print_error(
 			"cfs run: warning: %s was shortened or removed after the checkpoint. If it "

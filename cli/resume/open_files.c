@@ -86,18 +86,16 @@ static int load_list(const char *checkpoint_path, char **ret_bytes, struct wire_
 	return r;
 }
 
-bool open_files_has(const char *checkpoint_path, uint64_t ino)
+void open_files_list(const char *checkpoint_path, struct wire_writer *inodes)
 {
 	_cleanup_free_ char *copies = NULL;
 	struct msg_move_file_req f;
 	struct wire_reader list;
 
 	if (load_list(checkpoint_path, &copies, &list))
-		return false;
+		return;
 	while (saved_next_message(&list, MSG_move_file, &f) > 0)
-		if (f.move == ino)
-			return true;
-	return false;
+		wire_put_u64(inodes, &f.move);
 }
 
 int open_files_prepare(const struct resume_dir *d, const char *checkpoint, bool ended_cleanly,

@@ -16,8 +16,8 @@
  */
 int open_files_prepare(const struct resume_dir *d, const char *checkpoint, bool ended_cleanly,
 		       struct wire_writer *kept);
-/* Does a restart from that checkpoint put the file back? */
-bool open_files_has(const char *checkpoint_path, uint64_t ino);
+/* Adds the files that a restart from that checkpoint puts back, each as le64. */
+void open_files_list(const char *checkpoint_path, struct wire_writer *inodes);
 /* When the job is over: removes the copies that it has written again, and warns of the others. */
 void open_files_check_cuts(const struct resume_dir *d);
 

@@ -63,9 +63,17 @@ on node1 cfs snapshot rollback root s1
 must_equal /cluster/d /tmp/s1
 
 step "the objects follow the number of replicas"
-before=$(objects_mib)
+# The files of the rollback may still be spreading, so an earlier size is no measure.
+is_stored_twice()
+{
+	local twice
+	twice=$(on node1 cfs fs show root --json | python3 -c 'import json, sys
+s = json.load(sys.stdin)["spreading"]
+print(0 if s["leaving"] else 2 * s["bytes"] >> 20)') &&
+		((twice >= 40)) && holds objects_mib -ge "$twice" && holds objects_mib -le $((twice * 11 / 10))
+}
 on node1 cfs fs set root copies=2
-eventually 120 "a third is freed" holds objects_mib -le $((before * 9 / 10))
+eventually 120 "each object is stored twice" is_stored_twice
 
 step "the data comes back while it is changed"
 on node1 cfs fs set root spread=off &

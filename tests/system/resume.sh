@@ -82,13 +82,15 @@ user node2 "grep KillMode why && rm why"
 must_be "the output" "$(user node1 "touch end; cfs run $job; cat unit.out")" runs
 
 step "what others append to an open file is not lost"
-job="--resume=saved sh -c 'exec 3>>all; echo first >&3; echo runs; until [ -e last ]; do sleep 0.1; done; echo last >&3; mv all renamed' >all.out"
-must_be "the status" "$(interrupt node1 "$job" 'test -s all.out' TERM)" 143
-user node2 "echo other >>all; rm all.out"
-must_be "the status" "$(interrupt node2 "$job" 'test -s all.out' KILL)" 137
-must_be "the file" "$(user node1 'xargs <all')" "first other"
-said=$(user node1 "touch last; cfs run 2>&1 $job; cat saved/cut/*/bytes; rm -r saved")
-[[ $said == *"find their lines in"*other ]] || fail "it said: $said"
+for ending in true "mv all renamed"; do
+	job="--resume=saved sh -c 'exec 3>>all; echo first >&3; echo runs; until [ -e last ]; do sleep 0.1; done; echo last >&3; $ending' >all.out"
+	must_be "the status" "$(interrupt node1 "$job" 'test -s all.out' TERM)" 143
+	user node2 "echo other >>all; rm all.out"
+	must_be "the status" "$(interrupt node2 "$job" 'test -s all.out' KILL)" 137
+	must_be "the file" "$(user node1 'xargs <all')" "first other"
+	said=$(user node1 "touch last; cfs run 2>&1 $job; cat saved/cut/*/bytes; rm -rf saved last all all.out")
+	[[ $said == *"find their lines in"*other ]] || fail "it said: $said"
+done
 
 step "a checkpoint has the job's own files in /tmp, and no others"
 job="--resume=saved sh -c 'mkdir /tmp/own; yes | head -c 70M >/tmp/own/f; echo runs; until [ -e tmp ]; do sleep 0.1; done
@@ -97,9 +99,14 @@ must_be "the status" "$(interrupt node1 "$job" 'test -s tmp.out && touch /tmp/fo
 user node2 "touch tmp; cfs run $job && grep -x $((70 << 20)) tmp.out"
 
 step "it has them all, even if they are too many to list"
-job="--resume=saved bash -c 'touch /tmp/many.{1..300}; echo runs; until [ -e many ]; do sleep 0.1; done; rm /tmp/many.{1..300}' >many.out"
-must_be "the status" "$(interrupt node1 "$job" 'test -s many.out' TERM)" 143
-user node2 "touch many; cfs run $job"
+for signal in TERM KILL; do
+	job="--resume=saved --every 1 bash -ec 'mkdir /tmp/$signal; touch /tmp/$signal/{1..300}; yes | head -c 70M >/tmp/$signal/large
+		touch $signal.made; until [ -e $signal.go ]; do sleep 0.1; done; rm /tmp/$signal/{{1..300},large}'"
+	status=$(interrupt node1 "$job" "test -e $signal.made -a saved/checkpoint -nt $signal.made" $signal)
+	must_be "the status" "$status" $((128 + $(kill -l $signal)))
+	eventually 10 "no process is left" is_gone node1
+	user node2 "touch $signal.go; cfs run $job"
+done
 
 step "one directory serves one run at a time"
 job="--resume=saved sh -c 'echo runs; exec sleep 1000' >one.out"

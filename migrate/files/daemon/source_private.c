@@ -313,7 +313,8 @@ static int choose_all(struct choice *c, struct source *s, struct reasons *reason
 		.s = s, .dirs = dirs, .reasons = reasons, .root = private_root(s->p.root), .since = begin_of(&s->tree), .max = s->p.kind == SOURCE_CHECKPOINT ? SAVED_MAX : PRIVATE_MAX
 	};
 	if (s->p.kind == SOURCE_CHECKPOINT && *s->images_path)
-		c->needs_all = !written_load(s->images_path, &c->written, &c->written_len) || s->p.save_ends;
+		c->needs_all = !written_load(s->images_path, &c->written, &c->written_len) || s->p.save_ends ||
+			       (s->p.guest && s->p.guest->caller.pid);
 	source_devs(s, s->as_copies, &c->devs);
 	r = c->root < 0 ? c->root : rights_of_user(s->p.root, &c->user);
 	/* It may have begun a program that made it root since its user asked, and its children would have root's rights at home. */

@@ -137,9 +137,9 @@ struct vnode {
 	} end; /* append.h, placement.h */
 	struct vnode_mapped {
 		struct clean_file clean;
+		uint64_t direct_end, direct_ms; /* of the last write that has extended it past the pages */
 		uint64_t written;    /* the serial of the clean copies when the last write(2) ended */
 		uint64_t extended_from; /* the size before that write(2), or less, */
-		uint64_t direct_end, direct_ms; /* of the last write that has extended it past the pages */
 		bool is_extended;    /* if it may have made the file longer */
 		bool is_stored_into; /* The kernel has written pages back. */
 		bool is_written;     /* by write(2), */

@@ -17,6 +17,7 @@
 #include "cli/resume/output.h"
 #include "cli/resume/script.h"
 #include "cli/resume/siblings.h"
+#include "cli/resume/srun.h"
 #include "cli/resume/timetable.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
@@ -213,7 +214,7 @@ static bool save(struct run *r, bool is_last)
 	r->has_failed = error || !r->is_saved;
 	r->has_progressed |= !r->has_failed;
 	resume_dir_discard_partial(&r->dir);
-	if (!r->has_failed && *r->slurm.id)
+	if (!r->has_failed && *r->slurm.id && !r->files)
 		closed_files_note_sizes(&r->dir);
 	r->times.saved_ms = monotonic_ms();
 	if (r->times.saved_ms - began_ms > r->times.longest_ms)
@@ -298,10 +299,10 @@ static void tell_of_checkpoint(const struct run *r)
 
 static void remove_directory(struct run *r, bool has_succeeded)
 {
-	const bool waits = has_succeeded && r->dir.shared_len;
+	const bool waits = has_succeeded && siblings_count_unfinished(&r->dir, &r->slurm) > 1;
 
 	open_files_check_cuts(&r->dir);
-	if (waits)
+	if (waits && !r->files)
 		closed_files_note_sizes(&r->dir);
 	if (!waits || fsync(r->outputs[0].spool) || fsync(r->outputs[1].spool) ||
 	    siblings_mark_finished(&r->dir, &r->slurm))
@@ -411,11 +412,20 @@ static int open_outputs(struct run *r)
 	return error;
 }
 
+/* The first task of a step also speaks for those on other nodes, which cannot see srun. */
+static bool may_get_output_twice(const struct run *r, int fd)
+{
+	const struct output *o = &r->outputs[fd - STDOUT_FILENO];
+	const bool is_first_task = r->slurm.nr_tasks > 1 && !r->slurm.rank;
+
+	if (o->repeats && (r->slurm.script || !r->slurm.nr_tasks))
+		return true;
+	return (o->repeats || (is_first_task && !o->is_file)) && srun_may_append(&r->slurm, fd);
+}
+
 /* Slurm runs the whole batch script again. These of its effects can spoil a result. */
 static void warn_of_rerun(struct run *r)
 {
-	const char *open_mode = getenv("SLURM_OPEN_MODE") ?: "";
-
 	if (r->is_fresh && r->slurm.nr_restarts && siblings_count_saved(&r->dir, false))
 		print_error("cfs run: warning: this command starts from its beginning, and the job "
 			    "has a checkpoint of another: "
@@ -423,11 +433,9 @@ static void warn_of_rerun(struct run *r)
 			    "steps into one script for --resume\n");
 	if (r->is_fresh)
 		return;
-	/* Without a script, the pipe is srun's. */
-	if ((r->outputs[0].repeats || r->outputs[1].repeats) &&
-	    (r->slurm.script || *open_mode == 'a'))
+	if (may_get_output_twice(r, STDOUT_FILENO) || may_get_output_twice(r, STDERR_FILENO))
 		print_error("cfs run: warning: a pipe gets the output of earlier runs again, so a "
-			    "reader that appends has it twice: redirect to a file instead\n");
+			    "reader that appends has it twice: redirect to a file with >\n");
 	ask_slurm(r);
 	/* squeue rounds to seconds. */
 	if (r->state.phase && r->state.used_s != UINT64_MAX && !r->files)
@@ -455,7 +463,7 @@ static int start(struct run *r)
 		print_error(
 			"cfs run: warning: the last run ended before its first checkpoint, so the "
 			"job starts from its beginning: check the files to which it appends\n");
-	closed_files_note_outputs(&r->dir, r->slurm.script);
+	closed_files_note_outputs(&r->dir, &r->slurm);
 	if (*r->slurm.id)
 		warn_of_rerun(r);
 	r->has_run = has_finished;

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "cli/resume/open_files.h"
+#include "cli/resume/srun.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/clock.h"
@@ -36,17 +37,15 @@ static void add_outputs_of(pid_t pid, struct wire_writer *inodes)
 }
 
 /* A task writes to a pipe, and srun to the file. */
-void closed_files_note_outputs(const struct resume_dir *d, pid_t script)
+void closed_files_note_outputs(const struct resume_dir *d, const struct slurm_job *job)
 {
 	_cleanup_inodes_ struct wire_writer inodes = { 0 };
-	_cleanup_dir_ DIR *processes = opendir("/proc");
-	char name[32];
+	_cleanup_dir_ DIR *processes = job->nr_tasks ? opendir("/proc") : NULL;
 
 	add_outputs_of(getpid(), &inodes);
-	add_outputs_of(script, &inodes);
+	add_outputs_of(job->script, &inodes);
 	DIR_FOREACH_NUMBER(processes, pid)
-		if (text_file_read(PROC_PATH("%d/comm", pid), name, sizeof(name)) &&
-		    !strcmp(name, "srun\n"))
+		if (srun_is_own(pid))
 			add_outputs_of(pid, &inodes);
 	file_replace(d->path, "outputs", inodes.buf, inodes.len, 0600);
 }

@@ -7,12 +7,12 @@
 #define CFS_CLI_RESUME_CLOSED_FILES_H
 
 #include <stdint.h>
-#include <sys/types.h>
 
 #include "cli/resume/directory.h"
+#include "cli/resume/slurm.h"
 
-/* Notes the output files of this process and of SCRIPT (0: none), so that no job warns of them. */
-void closed_files_note_outputs(const struct resume_dir *d, pid_t script);
+/* Notes the output files of this process and of JOB, so that no job warns of them. */
+void closed_files_note_outputs(const struct resume_dir *d, const struct slurm_job *job);
 /* Notes the sizes of the files that have changed since the job's first start. */
 void closed_files_note_sizes(const struct resume_dir *d);
 /* Warns if one of them was shortened or removed in the last SECONDS, as by the batch script. */

@@ -87,6 +87,11 @@ static bool is_unfinished(const char *path, const struct slurm_job *job)
 	return !has_finished_in_this_run(path, job) && !access(PATH_JOIN(path, "command"), F_OK);
 }
 
+unsigned siblings_count_unfinished(const struct resume_dir *d, const struct slurm_job *job)
+{
+	return count(d, is_unfinished, job);
+}
+
 static bool remove_finished(const char *path, const struct slurm_job *job)
 {
 	_cleanup_close_ int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
@@ -101,6 +106,6 @@ static bool remove_finished(const char *path, const struct slurm_job *job)
 
 void siblings_remove_if_finished(const struct resume_dir *d, const struct slurm_job *job)
 {
-	if (!count(d, is_unfinished, job))
+	if (!siblings_count_unfinished(d, job))
 		count(d, remove_finished, job);
 }

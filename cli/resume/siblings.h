@@ -11,6 +11,8 @@
 
 /* Counts the checkpoints. With ONLY_UNUSED, those that no command has continued. */
 unsigned siblings_count_saved(const struct resume_dir *d, bool only_unused);
+/* Counts the commands that have not finished in this run, D's among them. */
+unsigned siblings_count_unfinished(const struct resume_dir *d, const struct slurm_job *job);
 /* Has D's command finished in an earlier run? If it has in this run, it begins anew. */
 bool siblings_take_finished(struct resume_dir *d, const struct slurm_job *job);
 /* 0 or -errno. */

@@ -2,7 +2,9 @@
 #include "cli/resume/slurm.h"
 
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -42,7 +44,7 @@ static pid_t find_script(void)
 struct slurm_job slurm_find_job(void)
 {
 	struct slurm_job job = { 0 };
-	uint64_t id, array, index, nr_tasks, rank;
+	uint64_t id, array, index;
 	size_t len = 0;
 
 	if (!parse_number(getenv("SLURM_JOB_ID"), &id))
@@ -54,9 +56,9 @@ struct slurm_job slurm_find_job(void)
 		snprintf(job.id, sizeof(job.id), "%" PRIu64 "_%" PRIu64, array, index);
 		len = (size_t)snprintf(job.part, sizeof(job.part), "task%" PRIu64, index);
 	}
-	if (parse_number(getenv("SLURM_STEP_NUM_TASKS"), &nr_tasks) && nr_tasks > 1 &&
-	    parse_number(getenv("SLURM_PROCID"), &rank))
-		snprintf(job.part + len, sizeof(job.part) - len, "rank%" PRIu64, rank);
+	if (parse_number(getenv("SLURM_STEP_NUM_TASKS"), &job.nr_tasks) && job.nr_tasks > 1 &&
+	    parse_number(getenv("SLURM_PROCID"), &job.rank))
+		snprintf(job.part + len, sizeof(job.part) - len, "rank%" PRIu64, job.rank);
 	parse_number(getenv("SLURM_RESTART_COUNT"), &job.nr_restarts);
 	job.script = find_script();
 	return job;
@@ -140,16 +142,27 @@ struct slurm_state slurm_parse(char *line, uint64_t nr_restarts)
 				     parse_duration(fields[TIME_USED]) };
 }
 
+static bool read_answer(const char *const *args, char *ret_text, size_t size)
+{
+	_cleanup_close_ int output = memfd_create(args[0], MFD_CLOEXEC);
+
+	memset(ret_text, 0, size);
+	return output >= 0 && run(args, output, ASK_S) && pread(output, ret_text, size - 1, 0) >= 0;
+}
+
+static bool ask_squeue(const struct slurm_job *job, const char *format, char *ret_line, size_t size)
+{
+	const char *const args[] = { "squeue", "--noheader", "--states=all", format, "--jobs",
+				     job->id,  NULL };
+
+	return *job->id && read_answer(args, ret_line, size);
+}
+
 struct slurm_state slurm_ask(const struct slurm_job *job)
 {
-	const char *const args[] = { "squeue",	    "--noheader", "--states=all",
-				     squeue_format, "--jobs",	  job->id,
-				     NULL };
-	_cleanup_close_ int output = memfd_create("squeue", MFD_CLOEXEC);
-	char line[256] = "";
+	char line[256];
 
-	if (!*job->id || output < 0 || !run(args, output, ASK_S) ||
-	    pread(output, line, sizeof(line) - 1, 0) < 0)
+	if (!ask_squeue(job, squeue_format, line, sizeof(line)))
 		return (struct slurm_state){ SLURM_UNKNOWN };
 	return slurm_parse(line, job->nr_restarts);
 }
@@ -158,4 +171,52 @@ bool slurm_requeue(const struct slurm_job *job)
 {
 	return run((const char *[]){ "scontrol", "requeue", job->id, NULL }, STDERR_FILENO,
 		   REQUEUE_S);
+}
+
+bool slurm_appends(void)
+{
+	static char config[64 << 10];
+	const char *mode = getenv("SLURM_OPEN_MODE"), *line;
+	char value;
+
+	if (mode)
+		return *mode == 'a';
+	if (!read_answer((const char *[]){ "scontrol", "show", "config", NULL }, config,
+			 sizeof(config)))
+		return true;
+	line = strstr(config, "JobFileAppend");
+	return line && sscanf(line, "JobFileAppend = %c", &value) == 1 && strchr("1yY", value);
+}
+
+bool slurm_name_matches(const char *pattern, const char *path)
+{
+	char glob[PATH_MAX] = "", *end = glob;
+
+	for (const char *p = basename(pattern); *p && end < glob + sizeof(glob) - 8; p++) {
+		const char *letter = p + 1 + strspn(p + 1, "0123456789");
+
+		if (*p == '%' && *letter) {
+			end = stpcpy(end, strchr("AaJjnt", *letter) ? "[0-9]*" : "*");
+			p = letter;
+		} else {
+			*end++ = '\\';
+			*end++ = *p;
+		}
+	}
+	return !fnmatch(glob, basename(path), 0);
+}
+
+/* squeue gives the wrong default name for the tasks of an array. */
+bool slurm_is_output(const struct slurm_job *job, const char *path)
+{
+	char line[2 * PATH_MAX], *rest = line;
+
+	if (slurm_name_matches("slurm-%j.out", path))
+		return true;
+	if (!ask_squeue(job, "--Format=StdOut:|,StdErr:|", line, sizeof(line)))
+		return false;
+	while (rest)
+		if (slurm_name_matches(strsep(&rest, "|"), path))
+			return true;
+	return false;
 }

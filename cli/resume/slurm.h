@@ -10,6 +10,7 @@
 struct slurm_job {
 	char id[48]; /* "12", or "12_3" in an array; "": there is none */
 	char part[64]; /* tells apart the tasks of an array or a step; "": there is only one */
+	uint64_t nr_tasks, rank; /* of the step, under srun; else 0 */
 	uint64_t nr_restarts;
 	pid_t script; /* the shell that Slurm has started, if that is an ancestor; else 0 */
 };
@@ -34,5 +35,11 @@ struct slurm_state slurm_ask(const struct slurm_job *job);
 /* Parses squeue's answer to that question, and changes LINE. Pure. */
 struct slurm_state slurm_parse(char *line, uint64_t nr_restarts);
 bool slurm_requeue(const struct slurm_job *job);
+/* Does Slurm keep the job's output files from run to run? */
+bool slurm_appends(void);
+/* Has PATH the name of the job's --output or --error? */
+bool slurm_is_output(const struct slurm_job *job, const char *path);
+/* Does the last name of PATH fit that of PATTERN, as sbatch(1) defines it? Pure. */
+bool slurm_name_matches(const char *pattern, const char *path);
 
 #endif

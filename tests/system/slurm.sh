@@ -99,6 +99,28 @@ lab cut node3
 lab crash node3
 as_ada rm own/orphan.hold
 
+step "under srun, a job warns exactly if its output is there twice"
+requeue_once() # NAME BEFORE-CFS-RUN BEHIND-THE-COMMAND LINES WARNINGS
+{
+	local job
+	job=$(as_ada sbatch --parsable --requeue --exclude node3 --output "$1.%j.said" --wrap \
+		"$2 cfs run --resume --every 1h sh -c 'echo 1 line; until [ -e $1.go ]; do sleep 0.5; done' $3")
+	eventually 60 "$1 runs" as_ada sh -c "grep -qs '^1 line' $1.*"
+	as_ada scontrol requeue "$job"
+	eventually 120 "$1 is saved" as_ada sh -c "test -d cfs-resume-$job-*/checkpoint"
+	as_ada touch "$1.go"
+	eventually 200 "$1 is complete" has_field "$job" State COMPLETED
+	must_be "the lines and warnings of $1" \
+		"$(as_ada sh -c "cat $1.*" | awk '/^1 line/ { l++ } /earlier runs again/ { w++ } END { print l + 0, w + 0 }')" "$4 $5"
+}
+scenes=()
+requeue_once plain srun "" 1 0 & scenes+=($!)
+requeue_once replaced srun ">replaced.out" 1 0 & scenes+=($!)
+requeue_once piped srun "| tee -a piped.out >/dev/null" 2 1 & scenes+=($!)
+requeue_once appended "exec >>appended.out; srun" "" 2 1 & scenes+=($!)
+requeue_once option "srun --output option.out --open-mode append" "" 2 1 & scenes+=($!)
+for scene in "${scenes[@]}"; do wait "$scene"; done
+
 step "all results equal those of undisturbed runs"
 must_equal_twin "$preempted" preempted 300 open closed
 for task in 1 2; do must_equal_twin "${array}_$task" task$task 100 open closed; done

@@ -50,3 +50,11 @@ Test(timetable, slow_saves_come_rarely_and_begin_early)
 	t.limit_ms = 600000;
 	cr_assert_eq(timetable_last_save(&t), 300000);
 }
+
+Test(slurm, knows_output_files_by_their_pattern)
+{
+	cr_assert(slurm_name_matches("logs/%x-%4j.out", "/cluster/logs/wing-0012.out"));
+	cr_assert(slurm_name_matches("a[1]%", "/cluster/a[1]%"));
+	cr_assert_not(slurm_name_matches("%j.out", "/cluster/all.out"));
+	cr_assert_not(slurm_name_matches("*", "/cluster/all.out"));
+}

@@ -22,6 +22,7 @@ nav:
       - Filesystems: filesystems.md
       - Quota: quota.md
       - Processes: processes.md
+      - Batches: batches.md
       - Balancing: balancing.md
       - Networking: networking.md
       - Declared jobs: jobs.md
@@ -38,6 +39,7 @@ nav:
   - Administration:
       - Installation: install.md
       - Operations: operations.md
+      - Emptying a node: draining.md
       - Large clusters: scaling.md
       - arm64: arm64.md
       - Corosync: corosync.md

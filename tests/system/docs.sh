@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
-# The examples of the README, the use cases and the pages on processes, jobs, disks and spreading, or of
-# the pages that are named, work as typed on node1 of three, and print what the page shows.
+# The examples of the README and of the pages listed below, or of the pages that are named,
+# work as typed on node1 of three, and print what the page shows.
 # tests/lib/examples.py has the rules.
 # moved-shell.sh runs the README's first moves, which need a terminal, and snapshot-backups.sh the
 # page on snapshots, which needs restic.
@@ -12,7 +12,7 @@ requires_program python3
 requires_program curl
 trap lab_cleanup EXIT
 
-[[ $# -gt 0 ]] || set -- README.md docs/use-cases.md docs/processes.md docs/jobs.md docs/disks.md docs/spreading.md
+[[ $# -gt 0 ]] || set -- README.md docs/{restarts,draining,batches,use-cases,processes,jobs,disks,spreading}.md
 
 mount_spare_disk()
 {

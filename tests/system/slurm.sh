@@ -102,16 +102,16 @@ as_ada rm own/orphan.hold
 step "under srun, a job warns exactly if its output is there twice"
 requeue_once() # NAME BEFORE-CFS-RUN BEHIND-THE-COMMAND LINES WARNINGS
 {
-	local job
-	job=$(as_ada sbatch --parsable --requeue --exclude node3 --output "$1.%j.said" --wrap \
-		"$2 cfs run --resume --every 1h sh -c 'echo 1 line; until [ -e $1.go ]; do sleep 0.5; done' $3")
-	eventually 60 "$1 runs" as_ada sh -c "grep -qs '^1 line' $1.*"
+	local job dir=/cluster/$1
+	on node1 install -d -o ada "$dir"
+	job=$(as_ada sbatch --parsable --requeue --exclude node3 --chdir "$dir" --output "$1.%j.said" --wrap \
+		"[ -z \"\$SLURM_RESTART_COUNT\" ] || touch go
+		$2 cfs run --resume --every 1h sh -c 'echo 1 line; until [ -e go ]; do sleep 0.5; done' $3")
+	eventually 60 "$1 runs" as_ada sh -c "grep -qs '^1 line' $dir/$1.*"
 	as_ada scontrol requeue "$job"
-	eventually 120 "$1 is saved" as_ada sh -c "test -d cfs-resume-$job-*/checkpoint"
-	as_ada touch "$1.go"
 	eventually 200 "$1 is complete" has_field "$job" State COMPLETED
 	must_be "the lines and warnings of $1" \
-		"$(as_ada sh -c "cat $1.*" | awk '/^1 line/ { l++ } /earlier runs again/ { w++ } END { print l + 0, w + 0 }')" "$4 $5"
+		"$(as_ada sh -c "cat $dir/$1.*" | awk '/^1 line/ { l++ } /earlier runs again/ { w++ } END { print l + 0, w + 0 }')" "$4 $5"
 }
 scenes=()
 requeue_once plain srun "" 1 0 & scenes+=($!)

@@ -164,7 +164,7 @@ static const char *const fs_metrics[][2] = {
 			   "Replicas that the filesystem should have, given the nodes." },
 	[REPLICAS_READY] = { "cfs_filesystem_replicas_in_sync",
 			     "Replicas that are in sync, on nodes that are up." },
-	[USED] = { "cfs_filesystem_used_bytes", "Space that the files take in one replica." },
+	[USED] = { "cfs_filesystem_used_bytes", "Space that one copy of the files takes." },
 	[FILES] = { "cfs_filesystem_files", "Number of inodes." },
 	[REQUESTS] = { "cfs_filesystem_requests_per_second", "Recent load of the server." },
 };

@@ -400,6 +400,7 @@ int source_final_tree(struct source *s)
 		s->conf = source_plan_conf(&s->svc->conf, &place, &s->tree, s->pipes);
 		s->conf.as_copies = s->as_copies;
 		s->conf.is_move = s->p.kind == SOURCE_MOVE;
+		s->conf.is_checkpoint = s->p.kind == SOURCE_CHECKPOINT;
 		s->conf.tracer = tree_tracer(s->p.root);
 		r = pack_pids(s);
 	}

@@ -87,6 +87,7 @@ static void look(struct planning *p)
 	conf.depends = p->params.depends;
 	conf.logs = &p->logs;
 	conf.is_move = p->params.kind == SOURCE_MOVE;
+	conf.is_checkpoint = p->params.kind == SOURCE_CHECKPOINT;
 	if (*p->criu_problem)
 		reasons_add(&p->reasons, "%s", p->criu_problem);
 	if (p->params.kind == SOURCE_MOVE)

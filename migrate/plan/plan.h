@@ -66,6 +66,7 @@ struct plan_conf {
 	bool as_copies; /* the tree's local files travel as copies (migrate/files/daemon/dirs.h) */
 	const struct plan_devs *devs; /* of the stopped tree; NULL: plan_check() reads them */
 	bool is_move; /* not a checkpoint or an epoch */
+	bool is_checkpoint; /* Its private files count only by their sum. */
 	pid_t tracer; /* CRIU, when it holds the tree stopped: no reason, and what it has open is the tree's; 0: it runs */
 };
 

@@ -226,3 +226,15 @@ must_fail "No such file or directory" on node1 cfs checkpoint "$pid" /cluster/no
 on node1 sh -c "exec setpriv --reuid 1000 --clear-groups sh -c 'echo /cluster/saved/x >/cluster/proc/$pid/checkpoint'" 2>/dev/null &&
 	fail "a user saved a process of root"
 on node1 pkill -fx 'sleep 2000'
+
+step "large local files are saved, open or closed, and a warning names one that did not fit"
+on node1 env -C /cluster/w setsid -f sh -c 'exec </dev/null >/dev/null 2>&1 3>/tmp/open
+	yes | head -c 70M | tee /tmp/closed >&3; fallocate -l 1100M /tmp/huge
+	echo $$ >large.pid; until [ -e large.go ]; do sleep 0.2; done; cat /tmp/open /tmp/closed | wc -c >large.size'
+eventually 30 "the files are written" on node1 test -s /cluster/w/large.pid
+pid=$(on node1 cat /cluster/w/large.pid)
+said=$(on node1 cfs checkpoint "$pid" /cluster/saved/large 2>&1) && [[ $said == *"lacks /tmp/huge"* ]] || fail "it said: $said"
+on node1 sh -c "kill $pid; rm /tmp/open /tmp/closed /tmp/huge; touch /cluster/w/large.go"
+on node2 cfs restart /cluster/saved/large
+eventually 30 "it has read its files" on node2 test -s /cluster/w/large.size
+must_be "their size" "$(on node2 cat /cluster/w/large.size)" $((140 << 20))

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/escape.h"
 #include "common/file.h"
 #include "common/nsec.h"
 #include "common/text_file.h"
@@ -47,6 +48,7 @@ struct choice {
 	char *written; /* of written_load(); NULL: the dates must tell what it has made */
 	size_t written_len;
 	uint64_t bytes, max;
+	char left_out[DIRS_WARNING_MAX]; /* what a checkpoint says of a new file that did not fit */
 	bool is_first; /* round: what must go along */
 	bool needs_all; /* that it has made, because it goes on without this node */
 	bool has_all;  /* of the directory at hand */
@@ -171,8 +173,11 @@ static int choose_if_born(void *ctx, int dir, const char *name, const char *path
 		return 0;
 	if (is_born(c, dir, name) && may_have_made(c, name, path) && !private_stat(dir, name, path, &v) &&
 	    (S_ISREG(v.f.mode) || S_ISDIR(v.f.mode) || S_ISLNK(v.f.mode) || S_ISFIFO(v.f.mode))) {
-		if (c->bytes + cost_of(&v.f) <= (c->needs_all ? c->max : PRIVATE_MAX))
+		if (c->bytes + cost_of(&v.f) <= c->max)
 			return choose(c, path);
+		format_line(c->left_out, sizeof(c->left_out),
+			    "the checkpoint lacks /%.400s, because it holds at most %u MB of local files: keep large files in /cluster", path,
+			    (unsigned)(c->max >> 20));
 		if (c->needs_all)
 			reasons_add(c->reasons, "local-file /%s: together with the other private files it is more than %u MB: put it on /cluster",
 				    path, (unsigned)(c->max >> 20));
@@ -450,6 +455,7 @@ static int plan_as_copies(struct source *s, struct reasons *reasons)
 	int r;
 
 	conf.as_copies = true;
+	conf.is_checkpoint = s->p.kind == SOURCE_CHECKPOINT;
 	conf.devs = NULL;
 	conf.pipes = pipes;
 	conf.logs = &logs;
@@ -538,6 +544,7 @@ static int save_warning(struct choice *c)
 	const char *text = c->dirs->warnings[DIRS_WARN_COPIES];
 	int r = warn_of_copies(c);
 
+	source_keep_warning(c->s, TRANSFER_dirs, c->left_out);
 	return r ? r : file_replace(c->s->images_path, SAVED_COPIES, text, strlen(text), 0600);
 }
 

@@ -106,18 +106,23 @@ void event_log_init(struct event_log *log, const struct cfsd *d)
 	log->id = start.event.time_us;
 }
 
-void event_log_serve(struct event_log *log, struct cfsd *d)
+int event_log_serve(struct event_log *log, struct cfsd *d)
 {
+	const struct event_outbox_conf to_migrated = { &d->loop, d->rpc, &d->config, log->node,
+						       PORT_MIGRATE };
+
 	uv_timer_init(&d->loop, &log->timer);
 	log->timer.data = log;
 	rpc_handle(d->rpc, MSG_events_post, on_post, log);
 	rpc_handle(d->rpc, MSG_events_get, on_get, log);
 	rpc_handle(d->rpc, MSG_events_wait, on_wait, log);
+	return event_outbox_init(&log->for_hooks, &to_migrated);
 }
 
 void event_log_add(struct event_log *log, const struct event *e)
 {
 	event_ring_add(&log->local, e);
+	event_outbox_add(&log->for_hooks, e);
 	if (log->waiters)
 		wake_waiters(log);
 }
@@ -142,6 +147,7 @@ void event_log_release(struct event_log *log)
 {
 	wake_waiters(log);
 	uv_close((uv_handle_t *)&log->timer, NULL);
+	event_outbox_release(&log->for_hooks);
 	event_ring_release(&log->local);
 	event_ring_release(&log->changes);
 	config_unref(log->seen);

@@ -360,13 +360,14 @@ static int start_processes(struct program *d)
 		r = start_reporter(d);
 	if (!r)
 		r = launcher_new(&d->cfsd.loop, d->cfsd.rpc, d->cfsd.id.id, &d->vips);
+	if (!r)
+		r = event_log_serve(&d->events, &d->cfsd);
 	if (r < 0)
 		return r;
 	keepers_init(&d->keepers, &d->cfsd.loop, d->cfsd.rpc);
 	facts_init(&d->facts, &d->cfsd.loop, d->cfsd.rpc, d->cfsd.state_dir, find_criu_problem);
 	disk_service_init(&d->disks, &d->cfsd);
 	outdated_mounts_serve(d->cfsd.rpc);
-	event_log_serve(&d->events, &d->cfsd);
 	heap_keep(&d->heap, &d->cfsd.loop);
 	uv_timer_init(&d->cfsd.loop, &d->pid_max);
 	d->pid_max.data = &d->cfsd.id;

@@ -25,6 +25,16 @@ const char *event_kind_name(enum event_kind kind)
 	return kinds[kind].name;
 }
 
+enum event_kind event_kind_of(const struct event *e)
+{
+	const struct text name = text_of(e->text, strcspn(e->text, " "));
+	enum event_kind kind = 0;
+
+	while (kind < EVENT_KINDS && !text_is(name, kinds[kind].name))
+		kind++;
+	return kind;
+}
+
 bool event_has_hooks(const char *name)
 {
 	for (int i = 0; i < EVENT_KINDS; i++)

@@ -39,6 +39,8 @@ struct event_draft {
 };
 
 const char *event_kind_name(enum event_kind kind);
+/* EVENT_KINDS if this release does not know it. */
+enum event_kind event_kind_of(const struct event *e);
 /* Whether NAME is a kind of event for which hooks run. */
 bool event_has_hooks(const char *name);
 

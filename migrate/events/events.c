@@ -13,81 +13,15 @@
 /* In the run directory: `seen`, so that a restarted daemon runs the hooks that it has missed. */
 #define SEEN_FILE "hooks.seen"
 
-enum { OUTBOX_SIZE = 512, CONNECT_MS = 3000, RETRY_MS = 1000 };
-
 void events_begin(struct service *svc, struct event_draft *d, enum event_kind kind)
 {
 	event_begin(d, kind);
 	event_add(d, "node", svc->events->node_name);
 }
 
-/* ---- posting to cfsd ---- */
-
-static void post(struct events *ev);
-
-static void on_retry(uv_timer_t *timer)
-{
-	post(timer->data);
-}
-
-static void posted(void *ctx, int status, const void *rep)
-{
-	struct events *ev = ctx;
-
-	(void)rep;
-	ev->is_posting = false;
-	/* During an upgrade cfsd may be of an earlier release. Readers are told of that. */
-	if (status && status != -ENOSYS) {
-		uv_timer_start(&ev->retry, on_retry, RETRY_MS, 0);
-		return;
-	}
-	ev->posted = ev->posting;
-	post(ev);
-}
-
-static int send_outbox(struct events *ev, struct rpc_conn *conn)
-{
-	struct msg_events_post_req req;
-	struct event_draft d;
-	struct wire_writer w;
-	uint64_t lost;
-	int r;
-
-	wire_writer_init(&w);
-	ev->posting = ev->outbox.end;
-	lost = event_ring_encode(&ev->outbox, ev->posted, OUTBOX_SIZE, &w);
-	if (lost) {
-		events_begin(ev->svc, &d, EVENT_LOST);
-		event_add_number(&d, "count", lost);
-		event_add(&d, "reason", "cfsd did not accept the events in time");
-		event_encode(&w, &d.event);
-	}
-	req.events = (struct wire_blob){ w.buf, (uint32_t)w.len };
-	r = w.err ? w.err : rpc_call(conn, MSG_events_post, &req, 0, posted, ev);
-	wire_writer_release(&w);
-	return r;
-}
-
-static void connected(void *ctx, int status, struct rpc_conn *conn)
-{
-	if (!status)
-		status = send_outbox(ctx, conn);
-	if (status)
-		posted(ctx, status, NULL);
-}
-
-static void post(struct events *ev)
-{
-	if (ev->is_posting || ev->posted == ev->outbox.end)
-		return;
-	ev->is_posting = true;
-	peers_get(ev->cfsd, service_node(ev->svc, ev->svc->conf.node_id), connected, ev);
-}
-
 void events_record(struct service *svc, const struct event_draft *d)
 {
-	event_ring_add(&svc->events->outbox, &d->event);
-	post(svc->events);
+	event_outbox_add(&svc->events->outbox, &d->event);
 }
 
 /* ---- hooks ---- */
@@ -167,6 +101,25 @@ void events_follow_config(struct service *svc)
 		store_seen(svc->events);
 }
 
+/* cfsd has recorded these events itself, except the outbox's notice of a loss. */
+static void on_post(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	const struct msg_events_post_req *req = msg;
+	struct wire_reader rd = wire_reader_of(&req->events);
+	struct service *svc = ctx;
+	struct event_draft d = { 0 };
+	int r = rpc_conn_peer(conn)->node_id == svc->conf.node_id ? 0 : -EPERM;
+
+	while (!r && rd.p != rd.end && (r = event_decode(&rd, &d.event)) == 0) {
+		d.kind = event_kind_of(&d.event);
+		if (d.kind == EVENT_LOST)
+			events_record(svc, &d);
+		else if (d.kind != EVENT_KINDS)
+			on_change(svc, &d);
+	}
+	rpc_reply(rq, r, NULL);
+}
+
 /* ---- start ---- */
 
 static void catch_up(struct events *ev)
@@ -189,11 +142,10 @@ static void catch_up(struct events *ev)
 
 int events_start(struct service *svc)
 {
-	struct peers_conf peers = { .rpc = svc->rpc,
-				    .port_offset = PORT_FILES,
-				    .connect_ms = CONNECT_MS };
+	const struct event_outbox_conf to_cfsd = { svc->loop, svc->rpc, &svc->config,
+						   svc->conf.node_id, PORT_FILES };
 	struct events *ev = calloc(1, sizeof(*ev));
-	int r = ev ? peers_new(&peers, &ev->cfsd) : -ENOMEM;
+	int r = ev ? event_outbox_init(&ev->outbox, &to_cfsd) : -ENOMEM;
 
 	if (r < 0) {
 		free(ev);
@@ -201,15 +153,13 @@ int events_start(struct service *svc)
 	}
 	svc->events = ev;
 	ev->svc = svc;
-	ev->outbox.size = OUTBOX_SIZE;
 	snprintf(ev->node_name, sizeof(ev->node_name), "%s",
 		 service_node_name(svc, svc->conf.node_id));
 	snprintf(ev->program, sizeof(ev->program), "%s/cfs-hooks", svc->conf.programs);
 	hook_queue_init(&ev->hooks,
 			&(struct hook_queue_conf){ svc->loop, ev->program, ev->node_name,
 						   report_problem, svc });
-	uv_timer_init(svc->loop, &ev->retry);
-	ev->retry.data = ev;
+	rpc_handle(svc->rpc, MSG_events_post, on_post, svc);
 	events_run_hooks(svc, &(struct hook_request){ .job = "" });
 	catch_up(ev);
 	return 0;

@@ -5,7 +5,7 @@
 
 #include <limits.h>
 
-#include "cluster/events/event_ring.h"
+#include "cluster/client/event_outbox.h"
 #include "migrate/guest/context.h"
 #include "migrate/events/hook_queue.h"
 
@@ -17,12 +17,7 @@ struct events {
 	struct watched_job *jobs; /* of job_events.c */
 	uv_timer_t disk_timer; /* these two are of disk_events.c */
 	bool is_disk_filling;
-
-	struct peers *cfsd;
-	struct event_ring outbox;
-	uint64_t posted, posting; /* cfsd has, and is being sent, the events below these numbers */
-	bool is_posting;
-	uv_timer_t retry;
+	struct event_outbox outbox; /* to cfsd */
 };
 
 /* Sets svc->events, before the loop runs. Returns 0 or -errno. */

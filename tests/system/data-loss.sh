@@ -5,6 +5,7 @@
 # has is a loss, which the status, the metrics and the events show until it is acknowledged.
 . "$(dirname "$0")/../lib/functions.sh"
 . "$CFS_SRCDIR/tests/lib/damage.sh"
+. "$CFS_SRCDIR/tests/lib/events.sh"
 requires_lab
 requires_program python3
 trap lab_cleanup EXIT
@@ -16,6 +17,7 @@ is_intact() { [[ $(on node1 dd if="$1" iflag=direct bs=1M status=none | md5sum) 
 has_event() { on node2 cfs events | grep -q "$1"; }
 
 lab up 3
+for node in node1 node2 node3; do add_hook $node 'echo $CFS_FS >>/run/lost' fs-data-loss/10-log; done
 eventually 60 "three replicas are in sync" copies_in_sync node1 3
 on node1 cfs fs move root node1 >/dev/null
 on node1 cfs fs copies remove root node3 >/dev/null
@@ -49,6 +51,8 @@ must_contain "the status" "$(on node2 cfs status)" "DATA LOSS: filesystem root" 
 must_contain "the metrics" "$(on node2 cfs metrics)" \
 	'cfs_filesystem_data_loss{cluster="cfs",filesystem="root"} 1'
 eventually 20 "there is an event" has_event "fs-data-loss.*fs=root"
+hook_has_run() { for node in node1 node2 node3; do ! has_line $node /run/lost ^root$ || return 0; done; false; }
+eventually 20 "its hook has run" hook_has_run
 
 step "the loss outlasts its server, until it is acknowledged"
 server=$(says node1 'f["server"]')

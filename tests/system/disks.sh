@@ -4,6 +4,7 @@
 # Disks are added, emptied, lost and replaced while programs write.
 . "$(dirname "$0")/../lib/functions.sh"
 . "$CFS_SRCDIR/tests/lib/disks.sh"
+. "$CFS_SRCDIR/tests/lib/events.sh"
 exec </dev/null
 trap lab_cleanup EXIT
 
@@ -45,6 +46,7 @@ must_equal_twins one three
 end_if_short
 
 step "a failed disk takes only its own replicas away"
+add_hook node1 'echo $CFS_DISK >>/run/failed' disk-failed/10-log
 on node3 cfs fs destroy one --force --yes
 on node3 cfs fs move three node1
 start_writers three
@@ -56,6 +58,7 @@ must_contain "$(on node2 cfs status --check || true)" "the disk /run/b of node1 
 must_contain "$(on node2 cfs doctor || true)" "run cfs disk remove"
 must_contain "$(on node2 cfs metrics | grep ^cfs_disk_failed)" 'node="node1",disk="/run/b"} 1'
 eventually 60 "the event" on node2 sh -c 'cfs events | grep -q "disk-failed.*disk=/run/b"'
+await_line node1 /run/failed ^/run/b$
 eventually 60 "a user sees it" on node2 setpriv --reuid 1234 --clear-groups sh -c 'cfs disk list | grep -q "/run/b *failed"'
 
 step "it returns at another path"

@@ -98,3 +98,15 @@ for node in node1 node2; do
 	await_event $node "job-removed name=web"
 	must_be "the number of failures" "$(on $node grep -c copy-failed $events)" 1
 done
+
+step "a snapshot's hooks run on its server, once, even if cfs-migrated was away"
+on node1 cfs fs create kept --at /cluster/kept --on node1
+add_hook node1 'echo $CFS_EVENT $CFS_FS $CFS_SNAPSHOT >>/run/snapshots.log' snapshot-{created,removed}/10-log
+migrated=$(on node1 pgrep -ox cfs-migrated)
+on node1 kill -STOP "$migrated"
+on node2 cfs snapshot create kept first
+on node1 kill -KILL "$migrated"
+on node2 cfs snapshot remove kept first
+await_line node1 /run/snapshots.log ^snapshot-removed
+must_be "the log" "$(on node1 cat /run/snapshots.log)" "snapshot-created kept first
+snapshot-removed kept first"

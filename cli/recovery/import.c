@@ -254,39 +254,8 @@ static int write_file(struct import *im, const struct pax_entry *e, const char *
 	return r;
 }
 
-/* The old entry stays until the new file is complete, because the archive may end too early. */
-static int replace_by_file(struct import *im, struct pax_entry *e)
+static int make_special(struct import *im, const struct pax_entry *e, const char *name)
 {
-	char name[32];
-	int r;
-
-	snprintf(name, sizeof(name), ".cfs-import.%ld", (long)getpid());
-	r = write_file(im, e, name);
-	if (r == -EEXIST)
-		return r;
-	if (!r)
-		r = make_way(im, e);
-	if (!r && renameat(im->dir, name, im->dir, name_of(e->path)) < 0)
-		r = -errno;
-	if (r < 0)
-		unlinkat(im->dir, name, 0);
-	return r;
-}
-
-static int make_file(struct import *im, struct pax_entry *e)
-{
-	int r = write_file(im, e, name_of(e->path));
-
-	if (r == -EEXIST)
-		r = replace_by_file(im, e);
-	if (!r && e->flags)
-		defer(im, e);
-	return r;
-}
-
-static int make_special(struct import *im, const struct pax_entry *e)
-{
-	const char *name = name_of(e->path);
 	_cleanup_close_ int fd = -1;
 	struct stat st;
 
@@ -305,13 +274,51 @@ static int make_special(struct import *im, const struct pax_entry *e)
 	return 0;
 }
 
-static int make_hard_link(const struct import *im, const struct pax_entry *e)
+static int make_hard_link(const struct import *im, const struct pax_entry *e, const char *name)
 {
 	_cleanup_close_ int dir = open_dir_of(im->top, e->link, false);
 
 	if (dir < 0)
 		return dir;
-	return linkat(dir, name_of(e->link), im->dir, name_of(e->path), 0) < 0 ? -errno : 0;
+	return linkat(dir, name_of(e->link), im->dir, name, 0) < 0 ? -errno : 0;
+}
+
+/* Anything but a directory. */
+static int make_named(struct import *im, const struct pax_entry *e, const char *name)
+{
+	if (e->is_hard_link)
+		return make_hard_link(im, e, name);
+	return S_ISREG(e->mode) ? write_file(im, e, name) : make_special(im, e, name);
+}
+
+/* The old entry stays until the new one is complete: the archive may end, or the disk be full. */
+static int replace(struct import *im, struct pax_entry *e)
+{
+	char name[32];
+	int r;
+
+	snprintf(name, sizeof(name), ".cfs-import.%ld", (long)getpid());
+	r = make_named(im, e, name);
+	if (r == -EEXIST)
+		return r;
+	if (!r)
+		r = make_way(im, e);
+	if (!r && renameat(im->dir, name, im->dir, name_of(e->path)) < 0)
+		r = -errno;
+	if (r < 0)
+		unlinkat(im->dir, name, 0);
+	return r;
+}
+
+static int make_or_replace(struct import *im, struct pax_entry *e)
+{
+	int r = make_named(im, e, name_of(e->path));
+
+	if (r == -EEXIST)
+		r = replace(im, e);
+	if (!r && e->flags && !e->is_hard_link && S_ISREG(e->mode))
+		defer(im, e);
+	return r;
 }
 
 static int make_entry(struct import *im, struct pax_entry *e)
@@ -322,15 +329,11 @@ static int make_entry(struct import *im, struct pax_entry *e)
 	if (e->is_hard_link && !strcmp(e->link, e->path))
 		return 0;
 	r = enter_dir_of(im, e->path);
-	if (!r && !e->is_hard_link && S_ISREG(e->mode))
-		return make_file(im, e);
+	if (!r && (e->is_hard_link || !S_ISDIR(e->mode)))
+		return make_or_replace(im, e);
 	if (!r)
 		r = make_way(im, e);
-	if (r < 0)
-		return r;
-	if (e->is_hard_link)
-		return make_hard_link(im, e);
-	return S_ISDIR(e->mode) ? make_directory(im, e, r) : make_special(im, e);
+	return r < 0 ? r : make_directory(im, e, r);
 }
 
 /* ---- the whole archive ---- */

@@ -97,6 +97,8 @@ must_fail "ends too early" run "head -c 100000 $backup/home.tar | cfs import /cl
 must_fail "ends too early" run 'cfs import /tmp/in </dev/null'
 run 'seq 100000 >/tmp/bad/long; echo old >/tmp/in/long; tar -C /tmp/bad -cf /tmp/long.tar long'
 must_fail "ends too early" run 'head -c 100000 /tmp/long.tar | cfs import /tmp/in'
+run 'ln /tmp/bad/long /tmp/bad/first; tar -C /tmp/bad -cf /tmp/link.tar first long; tar -f /tmp/link.tar --delete first'
+must_fail "No such file" run 'cfs import /tmp/in </tmp/link.tar'
 must_be "what was there before" "$(run 'cd /tmp/in; ls -A; cat long; rm long')" $'long\nold'
 must_fail "no tar archive" run "gzip <$backup/home.tar >/tmp/home.gz; cfs import /tmp/in </tmp/home.gz"
 must_fail "more data follows" run "cat $backup/home.tar $backup/home.tar | cfs import /cluster/copies/text"

@@ -348,6 +348,9 @@ static int fail(struct reception *rc, int err)
 	else if (err == -EHOSTUNREACH || restore_repeat(&rc->rs, attempt_undo, rc) < 0)
 		refuse(rc,
 		       "it stays read-only and half changed until the next receive or rollback");
+	if (rc->rs.has_changed && *rc->rs.kept)
+		refuse(rc, "its former files are in the snapshot %s: roll back to that",
+		       rc->rs.kept);
 	return 1;
 }
 

@@ -92,11 +92,14 @@ int tier_add(struct cli_node *n, const struct tier_args *a)
 	config_tier_encode(&w, &t);
 	r = w.err ?: cli_order(n, CMD_tier_add, &(struct cmd_tier_add){ wire_blob_of(&w) });
 	wire_writer_release(&w);
+	t.id = (uint32_t)r;
+	/* That order leaves an earlier default in place. */
+	if (r >= 0 && a->is_default)
+		r = tier_order_set(n, &t, 0);
 	if (r < 0) {
 		cli_explain("tier", n, r);
 		return 1;
 	}
-	t.id = (uint32_t)r;
 	report_added(n, &t);
 	return 0;
 }

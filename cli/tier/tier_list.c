@@ -16,6 +16,9 @@ void tier_print_effect(const struct config *c, const struct config_fs *fs)
 
 	if (!t)
 		printf("%s: all data stays in the cluster, or returns to it\n", fs->name);
+	else if (t->is_read_only)
+		printf("%s: nothing moves to %s until you run cfs tier set %s --claim\n", fs->name,
+		       t->name, t->name);
 	else if (fs->spread != SPREAD_ON)
 		printf("%s: nothing moves to %s until you run cfs fs set %s spread=on\n", fs->name,
 		       t->name, fs->name);

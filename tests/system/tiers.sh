@@ -144,6 +144,8 @@ on node1 cfs recover --yes >/dev/null
 lab start node1
 equals_twin back
 must_fail "cfs tier set cold --claim" on node1 sh -c '! cfs status'
+said=$(on node1 cfs fs set root tier=cold)
+[[ $said == *"nothing moves"*--claim* ]] || fail "it said: $said"
 has_garbage() { [[ $(tier 't["garbage"] >> 20') == 11 ]]; }
 eventually 60 "the file is back" has_garbage
 sleep 2
@@ -195,8 +197,14 @@ s3_file foreign -o /dev/null
 equals_twin last
 equals_twin back
 
-step "a tier whose service is gone can be removed with its files"
+step "a new tier can take over as the default"
 add first s3://archive
+s3_keys first | on node1 cfs tier add other s3://archive --endpoint "$S3_HOST:$S3_PORT" --default
+is_no_default() { [[ $(tier 't["default"]') == False ]]; }
+eventually 10 "the first tier is no default any more" is_no_default
+on node1 cfs tier remove other
+
+step "a tier whose service is gone can be removed with its files"
 on node1 cfs fs set root cold-after=1s tier=cold
 eventually 60 "the data has moved" holds 18
 s3_traffic reject with tcp reset

@@ -190,7 +190,7 @@ static uint32_t record(const struct cli_node *n, const struct fs_args *a, const 
 	uint8_t spread;
 	int r;
 
-	if (!choose_nodes(n, a, &cmd) || !choose_copies(n, a, &cmd) || !fs_spread_choose(n, a, &spread))
+	if (!choose_nodes(n, a, &cmd) || !choose_copies(n, a, &cmd) || !fs_spread_choose(n, a, cmd.copies, &spread))
 		return 0;
 	r = cli_order(n, CMD_fs_make, &cmd);
 	if (r > 0 && spread != SPREAD_OFF)
@@ -242,6 +242,10 @@ static int report_there(const struct cli_node *n, const struct fs_args *a)
 	}
 	if (a->on || (a->copies && a->copies != config_fs_by_name(n->config, a->words[0])->copies)) {
 		print_error("cfs fs: %s is at %s already: cfs fs show lists its replicas, and cfs fs copies changes them\n", a->words[0], a->at);
+		return 1;
+	}
+	if (fs_spread_differs(a, config_fs_by_name(n->config, a->words[0]))) {
+		print_error("cfs fs: %s is at %s already, and spreads in another way: cfs fs set changes that\n", a->words[0], a->at);
 		return 1;
 	}
 	printf("%s is at %s already\n", a->words[0], ESCAPED_PATH(a->at));

@@ -250,7 +250,7 @@ int fs_spread_set(struct cli_node *n, const struct fs_args *a, uint32_t id, uint
 	return 0;
 }
 
-bool fs_spread_choose(const struct cli_node *n, const struct fs_args *a, uint8_t *ret_mode)
+static bool choose_mode(const struct cli_node *n, const struct fs_args *a, uint8_t *ret_mode)
 {
 	uint64_t mode = SPREAD_OFF;
 
@@ -261,10 +261,27 @@ bool fs_spread_choose(const struct cli_node *n, const struct fs_args *a, uint8_t
 	if (a->spread && spread_mode_parse(a->spread, &mode) && mode != SPREAD_OFF &&
 	    !has_level(n->config))
 		return false;
-	if (mode == SPREAD_ON && a->copies == 1)
-		warn_of_one_replica(a->words[0]);
 	*ret_mode = (uint8_t)mode;
 	return true;
+}
+
+bool fs_spread_choose(const struct cli_node *n, const struct fs_args *a, unsigned copies,
+		      uint8_t *ret_mode)
+{
+	if (!choose_mode(n, a, ret_mode))
+		return false;
+	if (*ret_mode == SPREAD_ON && copies == 1)
+		warn_of_one_replica(a->words[0]);
+	return true;
+}
+
+/* auto turns into on by itself. */
+bool fs_spread_differs(const struct fs_args *a, const struct config_fs *fs)
+{
+	uint64_t mode;
+
+	return a->spread && spread_mode_parse(a->spread, &mode) && mode != fs->spread &&
+	       (mode != SPREAD_AUTO || fs->spread != SPREAD_ON);
 }
 
 void fs_spread_tell_copies(const struct config_fs *fs, unsigned copies)

@@ -10,7 +10,10 @@ int fs_spread_set(struct cli_node *n, const struct fs_args *a, uint32_t id, uint
 bool fs_spread_after_parse(const char *text, uint64_t *ret_s);
 int fs_spread_after_set(struct cli_node *n, const struct fs_args *a, uint32_t id, uint64_t seconds);
 /* The mode for cfs fs create. False after saying what is wrong. */
-bool fs_spread_choose(const struct cli_node *n, const struct fs_args *a, uint8_t *ret_mode);
+bool fs_spread_choose(const struct cli_node *n, const struct fs_args *a, unsigned copies,
+		      uint8_t *ret_mode);
+/* Does --spread ask for another mode than FS has? */
+bool fs_spread_differs(const struct fs_args *a, const struct config_fs *fs);
 /* Says what another number of COPIES means for a filesystem that spreads. */
 void fs_spread_tell_copies(const struct config_fs *fs, unsigned copies);
 

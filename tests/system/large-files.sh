@@ -91,3 +91,8 @@ on node1 cfs fs set doomed spread=on
 large node4 write /cluster/doomed/file 32
 on node1 cfs fs destroy doomed --force --yes
 eventually 60 "no object is left" holds objects_mib -eq 0
+
+step "cfs fs create warns of one replica, and does not ignore --spread when it is repeated"
+said=$(on node1 cfs fs create lone --at /cluster/lone --on node1 --spread on 2>&1)
+[[ $said == *"spreads with one replica"* ]] || fail "it said: $said"
+must_fail "spreads in another way" on node1 cfs fs create lone --at /cluster/lone --spread off

@@ -25,8 +25,8 @@ static void take_setting(struct argp_state *state, const char *word, struct args
 	if (input_is(setting, "use=stores") || input_is(setting, "use=witness")) {
 		a->use = input_is(setting, "use=stores") ? NODE_STORES : NODE_WITNESS;
 		a->has_use = true;
-	} else if (input_is(setting, "balance=on") || input_is(setting, "balance=off")) {
-		a->balances = input_is(setting, "balance=on");
+	} else if (!strncasecmp(word, "balance=", 8) &&
+		   !input_flag(input_of(word + 8), &a->balances)) {
 		a->has_balance = true;
 	} else if (!strncasecmp(word, "rack=", 5)) {
 		a->rack = input_is(setting, "rack=none") ? "" : word + 5;

@@ -145,7 +145,7 @@ static void explain(int r, const struct new_node *a, const char *where, const st
 	case -EOVERFLOW:
 		print_error("cfs %s: the cluster has used all its node ids, and ids of "
 				"removed nodes are not reused: more nodes need a new cluster, see "
-				"--max-nodes in cfs(1)\n", a->verb);
+				"--max-nodes in cfs-up(1)\n", a->verb);
 		break;
 	case -ENOSPC:
 	case -EACCES:

@@ -47,7 +47,7 @@ static void build_environment(struct wire_writer *env, const struct command_sour
 static void build_vm(struct wire_writer *argv, const struct unit *u)
 {
 	const char *suffix = strrchr(unit_text(u, UNIT_DISK), '.');
-	char memory[24];
+	char memory[24], cpus[24];
 	const struct vm_spec spec = { .arch = VM_ARCH,
 				      .disk = unit_text(u, UNIT_DISK),
 				      .format = unit_text(u, UNIT_FORMAT) ?:
@@ -55,7 +55,7 @@ static void build_vm(struct wire_writer *argv, const struct unit *u)
 							"qcow2" :
 							"raw",
 				      .memory = memory,
-				      .cpus = unit_text(u, UNIT_CPUS) ?: "1",
+				      .cpus = cpus,
 				      .machine = unit_text(u, UNIT_MACHINE),
 				      .kernel = unit_text(u, UNIT_KERNEL),
 				      .initrd = unit_text(u, UNIT_INITRD),
@@ -65,6 +65,7 @@ static void build_vm(struct wire_writer *argv, const struct unit *u)
 				      .hide_bios = "yes" };
 
 	snprintf(memory, sizeof(memory), "%" PRIu64, unit_number(u, UNIT_MEMORY, 1 << 30));
+	snprintf(cpus, sizeof(cpus), "%" PRIu64, unit_number(u, UNIT_CPUS, 1));
 	vm_spec_put(argv, VM_COMMAND, &spec);
 }
 

@@ -245,6 +245,9 @@ bool unit_set(struct unit *u, enum unit_key key, const char *value, struct unit_
 		words_assign(list, value);
 	else if (type == TYPE_COMMAND || (*value && !has_word(list, value)))
 		words_add(list, value);
+	/* A choice is accepted in any case, and its readers compare it as text. */
+	for (size_t i = 0; choices[type] && i < list->len; i++)
+		list->buf[i] = (uint8_t)tolower(list->buf[i]);
 	if (list->len > CONFIG_DEFINITION_MAX)
 		return unit_fail(u, key, error,
 				 "it is longer than %d KiB: put the rest into a script in /cluster",
@@ -268,7 +271,7 @@ uint64_t unit_number(const struct unit *u, enum unit_key key, uint64_t fallback)
 
 bool unit_is_oneshot(const struct unit *u)
 {
-	return !strcasecmp(unit_text(u, UNIT_TYPE) ?: "", "oneshot");
+	return !strcmp(unit_text(u, UNIT_TYPE) ?: "", "oneshot");
 }
 
 bool unit_limit(const struct unit *u, enum unit_key key, struct rlimit *ret_limit)

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Unit files, and the commands that are made from them. */
 #include <criterion/criterion.h>
+#include <stdio.h>
 
 #include "common/bytes.h"
 #include "common/input.h"
 #include "migrate/declared/command.h"
+#include "migrate/vm/spec.h"
 
 static struct unit u;
 static struct command command;
@@ -159,4 +161,25 @@ Test(unit, a_value_keeps_its_byte_order_mark)
 	cr_assert(unit_parse(&parsed, input_of("[Service]\nExecStart=\xef\xbb\xbfx\n"), &why));
 	cr_expect_str_eq(unit_text(&parsed, UNIT_EXEC_START), "\xef\xbb\xbfx");
 	unit_release(&parsed);
+}
+
+Test(unit, a_machine_starts_with_every_spelling_that_is_accepted)
+{
+	static const char *const cases[][2] = {
+		{ "Accel=KVM", "|accel=kvm|" },
+		{ "Format=QCOW2", "|format=qcow2|" },
+		{ "Migration=Live", "|migration=live|" },
+		{ "CPUs=+2", "|cpus=2|" },
+		{ "CPUs=010", "|cpus=10|" },
+		{ "Kernel=/Linux", "|kernel=/Linux|" },
+	};
+	char text[64];
+
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		snprintf(text, sizeof(text), "[VM]\nDisk=/a\n%s", cases[i][0]);
+		cr_assert(parses(text), "%s", error.text);
+		cr_expect(strstr(arguments(0, ""), cases[i][1]), "%s", cases[i][0]);
+		cr_expect_eq(vm_spec_parse(&command.start.argv, &(struct vm_spec){ 0 }), 0, "%s",
+			     cases[i][0]);
+	}
 }

@@ -197,6 +197,17 @@ static void describe_idle(const struct subject *s, struct wall_clock now)
 	}
 }
 
+/* A job with a schedule starts all the time, and a oneshot is starting until it has finished. */
+static bool is_starting_normally(const struct subject *s)
+{
+	_cleanup_unit_ struct unit unit = { 0 };
+
+	if (config_job_is_scheduled(s->job->def))
+		return s->out->phase <= PHASE_STARTING;
+	return s->out->phase == PHASE_STARTING && s->copy->state == COPY_RUNNING &&
+	       !s->copy->failures && unit_parse_job(&unit, s->job, NULL) && unit_is_oneshot(&unit);
+}
+
 struct job_summary job_copy_summary(const struct config *c, const struct config_job *job,
 				    uint32_t index, struct wall_clock now)
 {
@@ -211,10 +222,7 @@ struct job_summary job_copy_summary(const struct config *c, const struct config_
 	else
 		describe_idle(&s, now);
 	out.nr_running = out.phase == PHASE_RUNNING;
-	/* A job with a schedule starts all the time. */
-	out.is_down |= out.nr_wanted &&
-		       out.phase >
-			       (config_job_is_scheduled(job->def) ? PHASE_STARTING : PHASE_RUNNING);
+	out.is_down |= out.nr_wanted && out.phase > PHASE_RUNNING && !is_starting_normally(&s);
 	return out;
 }
 

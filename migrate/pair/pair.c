@@ -7,6 +7,7 @@
 #include <sys/param.h>
 #include <utlist.h>
 
+#include "cluster/config/config_balance.h"
 #include "common/boot.h"
 #include "common/cleanup.h"
 #include "migrate/deputy/restart.h"
@@ -35,6 +36,8 @@ struct pair {
 	struct pair_wish wish;
 	uint32_t earlier_epoch_ms; /* holds again if the wish is refused */
 	uint32_t first_tried;
+	uint32_t first_unfit; /* the first of the nodes that have failed in a row to become the
+				 standby */
 	unsigned nr_tried;
 	uint64_t start_at, delay_ms, protected_at;
 	bool is_set_up, ends_on_request, has_warned, is_in_doubt, is_late;
@@ -101,13 +104,39 @@ static void report(const struct pair *p, const struct guest *g, const char *reas
 
 /* ---- terms ---- */
 
-static uint32_t next_candidate(const struct pair *p)
+static bool takes_jobs(const struct pair *p, uint32_t node)
+{
+	const struct config_node *n = config_node_by_id(p->conf.svc->config, node);
+
+	return n && config_node_takes_jobs(n);
+}
+
+/* The first witness, or the first node that runs jobs, after the last standby. 0: none. */
+static uint32_t next_node(const struct pair *p, bool wants_witness)
 {
 	const struct service *svc = p->conf.svc;
+	const uint32_t self = svc->conf.node_id;
+	const uint32_t first = restart_next_node(svc->config, p->conf.standby ?: self, self);
+	uint32_t node = first;
 
-	return p->wish.standby ?:
-				 restart_next_node(svc->config, p->conf.standby ?: svc->conf.node_id,
-						   svc->conf.node_id);
+	while (node && takes_jobs(p, node) == wants_witness) {
+		node = restart_next_node(svc->config, node, self);
+		if (node == first)
+			return 0;
+	}
+	return node;
+}
+
+/* A witness gets its turn when all nodes that run jobs have failed to become the standby. */
+static uint32_t next_candidate(const struct pair *p)
+{
+	const uint32_t node = next_node(p, false);
+
+	if (p->wish.standby)
+		return p->wish.standby;
+	if (node && node != p->first_unfit)
+		return node;
+	return next_node(p, true) ?: node;
 }
 
 static void refuse_or_try_next(struct pair *p)
@@ -228,6 +257,11 @@ static void term_ended(void *ctx, const char *reason, bool depends_on_standby)
 	const struct guest *g = guest_of(p);
 
 	p->term = NULL;
+	if (p->protected_at || p->ends_on_request || !depends_on_standby ||
+	    !takes_jobs(p, p->conf.standby))
+		p->first_unfit = 0;
+	else if (!takes_jobs(p, p->first_unfit))
+		p->first_unfit = p->conf.standby;
 	if (!depends_on_standby && !p->ends_on_request)
 		p->nr_tried = CANDIDATES_MAX; /* Another node would not help. */
 	if (g && !p->ends_on_request)
@@ -292,7 +326,7 @@ void pair_set(struct guest *g, const struct pair_wish *wish)
 		p->earlier_epoch_ms = p->wish.epoch_ms;
 	answer(p, -ECANCELED, "a later write to the file pair has replaced this one");
 	p->wish = *wish;
-	p->first_tried = p->nr_tried = 0;
+	p->first_tried = p->first_unfit = p->nr_tried = 0;
 	if (!term_fits(p, wish))
 		end_term(p, "the file pair was written");
 	advance(p);

@@ -258,6 +258,29 @@ static void print_result(const struct config *c, const struct service_reports *r
 		       IP_TEXT(&request->spec.vip.ip));
 }
 
+/* A node drops an address once it may neither serve nor direct it. REPORTS are those of BEFORE. */
+static void warn_of_dropped_nodes(const struct config *c, const struct config *before,
+				  const struct service_reports *reports)
+{
+	for (size_t i = 0; i < reports->nr; i++) {
+		const struct service_report *r = &reports->v[i];
+		const struct config_service *s = config_service_by_id(before, r->service);
+		const struct config_vip *vip = s ? config_vip_by_id(c, s->vip) : NULL;
+		const struct config_node *node = config_node_by_id(c, r->node);
+
+		if (!vip || !node || config_vip_has_member(c, vip, r->node) ||
+		    !config_vip_has_member(before, config_vip_by_id(before, s->vip), r->node))
+			continue;
+		/* The count lags, so a node that took new connections may have some. */
+		if (s->port && (r->connections || service_report_weight(before, r)))
+			print_error(
+				"cfs service: warning: %s: this breaks any open connections to %s: "
+				"next time set --weight %s=0 first, and wait until they have "
+				"ended\n",
+				s->name, node->name, node->name);
+	}
+}
+
 /* The worst outcome of all. Says why if it is REFUSED. */
 static enum outcome judge(const struct config *c, const struct config *before,
 			  const struct service_reports *reports,
@@ -313,6 +336,7 @@ int services_change(struct cli_node *n, struct service_reports *reports,
 		    const struct change_request *requests, size_t nr)
 {
 	_cleanup_config_ const struct config *before = config_ref(n->config);
+	struct service_reports after = { 0 };
 	enum outcome outcome;
 	int r;
 
@@ -333,14 +357,17 @@ int services_change(struct cli_node *n, struct service_reports *reports,
 		explain(n, r);
 		return 1;
 	}
-	outcome = await_outcome(n, before, reports, requests, nr);
+	outcome = await_outcome(n, before, &after, requests, nr);
 	if (outcome == REFUSED)
 		take_back(n, before, requests, nr);
 	else if (outcome == NO_DIRECTOR_YET)
 		print_error("cfs service: the change is made, but no node directs the address yet: "
 			    "see cfs service list\n");
 	for (size_t i = 0; outcome <= SERVERS_START && i < nr; i++)
-		print_result(n->config, reports, &requests[i]);
+		print_result(n->config, &after, &requests[i]);
+	if (outcome != REFUSED)
+		warn_of_dropped_nodes(n->config, before, reports);
+	service_reports_release(&after);
 	return outcome > SERVERS_START;
 }
 

@@ -124,6 +124,31 @@ drain()
 	on node1 cfs drain --undo "$director"
 }
 
+# Leaves dead connections on node3, for which a later drain would wait.
+fewer_nodes()
+{
+	local said
+	must_reach "${nodes[*]}" tcp "$vip" 80 60
+	start_holding "$vip" 80 30
+	said=$(service set web --nodes node1,node2 --directors node1,node3 2>&1)
+	[[ $said != *warning* ]] || fail "a node that may direct keeps its connections: $said"
+	connections_go_on
+	service set web --nodes all --directors all
+	eventually 10 "all nodes serve" is_served_by web "${nodes[@]}"
+	said=$(service set web --nodes node1,node2 2>&1)
+	eventually 10 "the connections to node3 break" has_broken node3
+	[[ $said == *"warning: "*"to node3: "*"--weight node3=0"* ]] || fail "no warning: $said"
+	connections_go_on node3
+	stop_holding
+	service set web --weight node2=0
+	eventually 10 "node2 has no connections" shows web "on['node2']['connections']" 0
+	said=$(service set web --nodes node1 2>&1)
+	[[ $said != *warning* ]] || fail "node2 had nothing to lose: $said"
+	service set web --nodes all --weight none
+	must_reach "${nodes[*]}" tcp "$vip" 80 60
+}
+has_broken() { [[ $(held "bool(held['$1']['broken'])") == True ]]; } # NODE
+
 datagrams()
 {
 	service add dns --address "$vip" --port 80 --udp --scheduler rr
@@ -182,7 +207,7 @@ for scene in schedulers health_checks restart_cfsd; do
 	"$scene"
 	connections_go_on
 done
-for scene in drain rival leave; do
+for scene in drain fewer_nodes rival leave; do
 	step "$scene"
 	"$scene"
 done

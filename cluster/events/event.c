@@ -25,9 +25,8 @@ const char *event_kind_name(enum event_kind kind)
 	return kinds[kind].name;
 }
 
-enum event_kind event_kind_of(const struct event *e)
+static enum event_kind find_kind(struct text name)
 {
-	const struct text name = text_of(e->text, strcspn(e->text, " "));
 	enum event_kind kind = 0;
 
 	while (kind < EVENT_KINDS && !text_is(name, kinds[kind].name))
@@ -35,12 +34,16 @@ enum event_kind event_kind_of(const struct event *e)
 	return kind;
 }
 
+enum event_kind event_kind_of(const struct event *e)
+{
+	return find_kind(text_of(e->text, strcspn(e->text, " ")));
+}
+
 bool event_has_hooks(const char *name)
 {
-	for (int i = 0; i < EVENT_KINDS; i++)
-		if (!strcmp(kinds[i].name, name))
-			return kinds[i].has_hooks;
-	return false;
+	const enum event_kind kind = find_kind(text_of(name, strlen(name)));
+
+	return kind < EVENT_KINDS && kinds[kind].has_hooks;
 }
 
 void event_begin(struct event_draft *d, enum event_kind kind)

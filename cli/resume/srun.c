@@ -31,9 +31,14 @@ static bool has_append_option(pid_t srun)
 	bool is_value = false;
 
 	TEXT_FILE_FOREACH(PROC_PATH("%d/cmdline", srun), 0, f) {
-		if (!fnmatch(is_value ? "[aA]*" : "--op*=[aA]*", f.line, 0))
+		const size_t len = strcspn(f.line, "=");
+		const bool is_option = len >= strlen("--op") &&
+				       !strncmp(f.line, "--open-mode", len);
+
+		if ((is_value && !fnmatch("[aA]*", f.line, 0)) ||
+		    (is_option && !fnmatch("=[aA]*", f.line + len, 0)))
 			return true;
-		is_value = !fnmatch("--op*", f.line, 0) && !strchr(f.line, '=');
+		is_value = is_option && !f.line[len];
 	}
 	return false;
 }

@@ -114,7 +114,7 @@ requeue_once() # NAME BEFORE-CFS-RUN BEHIND-THE-COMMAND LINES WARNINGS
 		"$(as_ada sh -c "cat $dir/$1.*" | awk '/^1 line/ { l++ } /earlier runs again/ { w++ } END { print l + 0, w + 0 }')" "$4 $5"
 }
 scenes=()
-requeue_once plain srun "" 1 0 & scenes+=($!)
+requeue_once plain srun "sh --optimizer adam" 1 0 & scenes+=($!)
 requeue_once replaced srun ">replaced.out" 1 0 & scenes+=($!)
 requeue_once piped srun "| tee -a piped.out >/dev/null" 2 1 & scenes+=($!)
 requeue_once appended "exec >>appended.out; srun" "" 2 1 & scenes+=($!)

@@ -84,7 +84,10 @@ cfs quota remove --user 1234 | grep "no limit, holding" >/dev/null || fail "quot
 step "node set, drain and remove"
 cfs node set node3 use=witness balance=off
 gives "witness off []" 'j["use"], j["balance"], j["replicas"]' cfs node show node3
-cfs node set node3 balance=yes use=stores
+cfs node set node3 balance=yes
+gives on 'j["balance"]' cfs node show node3
+cfs node set node3 balance=no
+cfs node set node3 balance=on use=stores
 cfs node --json drain node3 | grep '"ok": true' >/dev/null || fail "node drain failed"
 gives "drained on" 'j["use"], j["balance"]' cfs node show node3
 must_fail "node3 is UP" cfs node remove node3

@@ -15,17 +15,21 @@
 
 enum { RECALL_AGAIN_MS = 200, RECALL_MAX_MS = 10000, SCHEDULE_AGAIN_MS = 60000 };
 
-static const char *failure_text(int status)
+const char *creation_failure_text(int status)
 {
 	switch (status) {
 	case -ETIME:
-		return "a mount does not send its changes";
+		return "a mount does not send its changes; look for a stopped mount.cfs process";
 	case -EMLINK:
-		return "the filesystem has 127 snapshots; remove some";
+		return "the filesystem has 127 snapshots; remove some with cfs snapshot remove";
 	case -EEXIST:
-		return "another snapshot has that name";
+		return "another snapshot has that name; remove it with cfs snapshot remove";
 	case -EAGAIN:
-		return "the files of an older version are still being counted";
+		return "the files of an older version are still being counted; wait for that";
+	case -ENOSPC:
+		return "the disk is full; free some space";
+	case -EIO:
+		return "a replica cannot write to its disk; see cfs doctor";
 	default:
 		return strerror(-status);
 	}
@@ -33,13 +37,17 @@ static const char *failure_text(int status)
 
 static void report_failure(struct volume *v, const struct snapshot *s, int status)
 {
+	struct snapshot_creation *c = &v->serving->snapshots.creation;
+	const char *cause = creation_failure_text(status);
+
 	if (status == -EREMCHG)
 		return;
-	if (s->flags & SNAPSHOT_SCHEDULED)
-		v->serving->snapshots.creation.schedule_at_ms = volume_now_ms(v) +
-								SCHEDULE_AGAIN_MS;
-	log_warn("snapshot", "%s: cannot take %s: %s", v->name, s->name, failure_text(status));
-	table_io_event(v, EVENT_SNAPSHOT_FAILED, s->name, failure_text(status));
+	if (s->flags & SNAPSHOT_SCHEDULED) {
+		c->schedule_at_ms = volume_now_ms(v) + SCHEDULE_AGAIN_MS;
+		c->schedule_status = status;
+	}
+	log_warn("snapshot", "%s: cannot take %s: %s", v->name, s->name, cause);
+	table_io_event(v, EVENT_SNAPSHOT_FAILED, s->name, cause);
 }
 
 static void end(struct volume *v, int status)
@@ -48,6 +56,8 @@ static void end(struct volume *v, int status)
 
 	c->phase = CREATION_NONE;
 	c->status = status;
+	if (!status && c->wanted.flags & SNAPSHOT_SCHEDULED)
+		c->schedule_status = 0;
 	if (status < 0) {
 		report_failure(v, &c->wanted, status);
 	} else if (!(c->wanted.flags & SNAPSHOT_TEMPORARY)) {

@@ -18,5 +18,7 @@ int creation_begin(struct volume *v, const struct snapshot *wanted, const struct
 bool creation_step(struct volume *v);
 /* Also follows the schedule. */
 void creation_tick(struct volume *v);
+/* The cause and the remedy for an error of SNAPSHOT_CREATE. */
+const char *creation_failure_text(int status);
 
 #endif

@@ -13,6 +13,7 @@
 #include "cfsd/volume/loss.h"
 #include "cfsd/volume/request.h"
 #include "common/log.h"
+#include "common/nsec.h"
 #include "fs/snapshot/schedule.h"
 
 enum {
@@ -208,4 +209,17 @@ void snapshot_conn_down(struct volume *v, const struct rpc_conn *conn)
 			if (has_temporary(s->table, i))
 				s->unclaimed_until_ms = volume_now_ms(v) + UNCLAIMED_MS;
 		}
+}
+
+const char *snapshot_schedule_problem(const struct volume *v)
+{
+	const struct snapshot_service *s = v->serves ? &v->serving->snapshots : NULL;
+
+	if (!s || !s->table || !snapshot_schedule_is_due(s->table, nsec_now() / NSEC_PER_SEC))
+		return NULL;
+	if (s->table->mode == SNAPSHOT_RESTORING && !s->restorer)
+		return "a rollback or a receive was interrupted; repeat it";
+	if (s->creation.schedule_status < 0)
+		return creation_failure_text(s->creation.schedule_status);
+	return NULL;
 }

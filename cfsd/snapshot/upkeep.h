@@ -12,5 +12,10 @@ bool snapshot_step(struct volume *v);
 void snapshot_tick(struct volume *v);
 bool snapshot_needs_tick(const struct volume *v);
 void snapshot_conn_down(struct volume *v, const struct rpc_conn *conn);
+/*
+ * Why a scheduled snapshot is due and could not be taken, as a static clause with cause and remedy.
+ * NULL if the schedule works, if there is none, or if this node is not the primary.
+ */
+const char *snapshot_schedule_problem(const struct volume *v);
 
 #endif

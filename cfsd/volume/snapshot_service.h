@@ -22,6 +22,7 @@ struct snapshot_creation {
 	uint64_t until_ms, recall_at_ms;
 	int status; /* of the last one, which `wanted` still describes */
 	uint64_t schedule_at_ms; /* after a failure, the schedule does not try again before */
+	int schedule_status; /* of the last attempt at a scheduled snapshot */
 };
 
 /* For the scheduled snapshot that a full disk removes (cfsd/snapshot/full_disk.h). */

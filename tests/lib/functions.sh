@@ -30,6 +30,8 @@ fi
 
 fail() { printf 'FAILED: %s\n' "$*" >&2; exit 1; }
 skip() { printf 'skipped: %s\n' "$*"; exit 77; }
+# For a test that goes on without one of its scenes. ./check counts each such line as a skip.
+skip_scene() { printf 'skipped scene: %s: %s\n' "$1" "$2" >&2; } # SCENE "needs ..."
 step() { printf '%s %s\n' "$(date +%T.%3N)" "$*"; }
 
 # With CFS_SHORT=1, which the quick stage of ./check sets, a test runs only its main scenes.
@@ -43,6 +45,7 @@ end_if_short() # [TEMPORARY-FILE...]
 	exit 0
 }
 
+linux_is_at_least() { printf '%s\n' "$1" "$(uname -r)" | sort -CV; } # VERSION
 requires_root() { [[ $(id -u) == 0 ]] || skip "needs root"; }
 requires_program() { command -v "$1" >/dev/null || skip "needs the program $1"; }
 requires_lab()

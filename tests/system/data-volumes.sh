@@ -5,7 +5,6 @@
 . "$(dirname "$0")/../lib/functions.sh"
 requires_lab
 trap lab_cleanup EXIT
-export CFS_SPREAD=
 
 cfs() { on node1 cfs "$@"; }
 field() { cfs fs show "$1" --json | python3 -c "import json, sys; f = json.load(sys.stdin); print($2)"; }

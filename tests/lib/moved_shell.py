@@ -9,7 +9,7 @@ import re
 
 from shell_jobs import Shell, eventually, read, run_scenes
 
-README = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../README.md")
+PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docs/processes.md")
 NOBODY = "setpriv --reuid 65534 --regid 65534 --clear-groups"
 
 
@@ -36,7 +36,7 @@ def await_node(shell, node):
 
 
 def first_moves():
-    block = re.search(r"Move a job, then the shell itself\..*?\n\n(.*?)\n\n", read(README), re.S)[1]
+    block = re.search(r"Move a job, then the shell itself\..*?\n\n(.*?)\n\n", read(PAGE), re.S)[1]
     *lines, restart = [line.strip() for line in block.splitlines()]
     shell = Shell()
     node = "node1"

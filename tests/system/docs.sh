@@ -4,7 +4,7 @@
 # The examples of the README and of the pages listed below, or of the pages that are named,
 # work as typed on node1 of three, and print what the page shows.
 # tests/lib/examples.py has the rules.
-# moved-shell.sh runs the README's first moves, which need a terminal, and snapshot-backups.sh the
+# moved-shell.sh runs the example of docs/processes.md that needs a terminal, and snapshot-backups.sh the
 # page on snapshots, which needs restic.
 . "$(dirname "$0")/../lib/functions.sh"
 requires_lab

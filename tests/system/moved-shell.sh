@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
-# The cfs commands work in a shell that has moved, and the README's first moves work as typed.
+# The cfs commands work in a shell that has moved, and the terminal example of docs/processes.md works as typed.
 . "$(dirname "$0")/../lib/functions.sh"
 requires_lab
 requires_program python3

@@ -219,7 +219,7 @@ def time_namespace():
 
 def event_during_dump():
     if not HAS_POLL:
-        print("skipped: needs the system call poll")
+        print("skipped scene: an event during a dump: needs the system call poll")
         return
     for nth_read in 0, 1:
         p = Process(["poll", "poll_many", "poll_forever"])

@@ -21,7 +21,10 @@ stage_build() # BUILD DIRECTORY
 stage_release() # COMMIT DIRECTORY
 {
 	local build
-	build=$("$CFS_SRCDIR/tests/build-release" "$1") || exit
+	build=$("$CFS_SRCDIR/tests/build-release" "$1") || {
+		(($? == 77)) || exit 1
+		skip "needs the commit $1 in the git history"
+	}
 	stage_build "$build" "$2"
 }
 

@@ -18,10 +18,14 @@ collect() # NEWER-THAN DIRECTORY...
 			*) failed=$((failed + 1)) ;;
 			esac
 		done < <(sed -n 's/^:test-result: *\([A-Z]*\).*/\1/p' "$trs")
+		skipped=$((skipped + $(count_skipped_scenes "${trs%.trs}.log")))
 		[[ $skipped == "$skipped_before" ]] || show_skips "${trs%.trs}"
 		[[ $failed == "$before" ]] || show_failed "${trs%.trs}.log"
 	done < <(find "${@:2}" -name '*.trs' -newer "$1" | sort)
 }
+
+# skip_scene of functions.sh writes these lines.
+count_skipped_scenes() { grep -ac '^skipped scene: ' "$1" || true; } # LOG
 
 show_failed() # LOG
 {
@@ -34,7 +38,7 @@ show_failed() # LOG
 show_skips() # TEST
 {
 	local count reason
-	sed -nE 's/^(ok .*# SKIP|skipped:) *//p' "$1.log" | sort | uniq -c | while read -r count reason; do
+	sed -nE 's/^(ok .*# SKIP|skipped( scene)?:) *//p' "$1.log" | sort | uniq -c | while read -r count reason; do
 		echo "    skipped: $count in ${1#"$top/build/"}: $reason"
 	done
 }
@@ -44,6 +48,8 @@ one() # NAME WORDS COMMAND...
 {
 	if stage "$@"; then
 		passed=$((passed + 1))
+		skipped=$((skipped + $(count_skipped_scenes "$logs/$1.log")))
+		show_skips "$logs/$1"
 	else
 		failed=$((failed + 1))
 		show_end "$1"

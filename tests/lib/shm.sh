@@ -6,7 +6,7 @@
 # shellcheck source=tests/lib/functions.sh
 . "$(dirname "${BASH_SOURCE[0]}")/functions.sh"
 requires_lab
-printf '%s\n' 5.19 "$(uname -r)" | sort -CV || skip "needs Linux 5.19, to write-protect shared memory"
+linux_is_at_least 5.19 || skip "needs Linux 5.19, to write-protect shared memory"
 ulimit -c 0
 work=$(mktemp -d -p /var/tmp)
 chmod 777 "$work"

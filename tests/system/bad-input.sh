@@ -54,7 +54,11 @@ lab start node3
 step "goto: a device, and io_uring"
 device=$(on node1 sh -c '{ setsid sh -c "exec sleep 1000 3</dev/net/tun" >/dev/null 2>&1 </dev/null & echo $!; }')
 eventually 5 "the device is open, or missing" on node1 sh -c "! kill -0 $device 2>/dev/null || grep -qsx sleep /proc/$device/comm"
-if on node1 test -e "/proc/$device/fd/3"; then refused "device" "$device" node2; fi
+if on node1 test -e "/proc/$device/fd/3"; then
+	refused "device" "$device" node2
+else
+	skip_scene "a process with a device" "needs /dev/net/tun"
+fi
 ring=$(on node1 sh -c '{ setsid python3 -c "
 import ctypes, time
 p = (ctypes.c_char * 120)()
@@ -62,7 +66,11 @@ fd = ctypes.CDLL(None).syscall(425, 8, p)
 assert fd >= 0
 time.sleep(1000)" >/dev/null 2>&1 </dev/null & echo $!; }')
 eventually 5 "the ring is open, or refused" on node1 sh -c "! kill -0 $ring 2>/dev/null || ls -l /proc/$ring/fd | grep -q io_uring"
-if on node1 kill -0 "$ring" 2>/dev/null; then refused "io_uring" "$ring" node2; fi
+if on node1 kill -0 "$ring" 2>/dev/null; then
+	refused "io_uring" "$ring" node2
+else
+	skip_scene "a process with a ring" "needs a kernel with io_uring"
+fi
 
 step "torn, oversized and foreign frames on every port"
 ports=$(on node1 sh -c "ss -Hltn" | awk '{ sub(/.*:/, "", $4); print $4 }' | sort -u)

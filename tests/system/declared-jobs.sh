@@ -133,9 +133,9 @@ step "a job that is killed for its memory says so"
 job add hog --property MemoryMax=32M -- python3 -c 'b"x" * (200 << 20)'
 await hog last_end 'it *' 20
 if [[ $(field hog last_end) == *"cannot be applied"* ]]; then
-	echo "not checked: this needs the memory controller"
+	skip_scene "the memory limit" "needs the memory controller"
 elif (($(wc -l </proc/swaps) > 1)); then
-	echo "not checked: the job can use swap"
+	skip_scene "the memory limit" "needs a machine without swap"
 else
 	# With cgroup v1, another node of the lab may remove the group of a run too early.
 	await hog last_end 'it was killed by signal 9 (Killed) after it exceeded its memory limit' 20

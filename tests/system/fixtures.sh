@@ -94,6 +94,7 @@ check_checkpoint()
 	# 132 is SIGILL: the C library has chosen instructions that this processor lacks.
 	if [[ $status == 132 || ($status != 7 && $said == *"criu: "*) ]] && ! on node2 "$fixtures/machine" | diff "$fixture/machine" -; then
 		step "   it cannot run on this machine, which differs as shown: $said"
+		skip_scene "CRIU's restore of the checkpoint of $release" "needs a machine like the one that saved it"
 		must_be "the file that the restart reset" "$(on node1 cat /cluster/job/log)" before
 		return
 	fi

@@ -31,7 +31,7 @@ step "it hears of it during a move"
 on node2 cfs migrate "$pid" node1 &
 mover=$!
 eventually 30 "the move is half done" is_stopped
-is_open || echo "this machine is slow: the old connection has timed out before the move"
+is_open || skip_scene "a connection that ends during a move" "needs a faster machine: it timed out before the move"
 on node1 nft delete table ip hide
 eventually 30 "the old connection ends" is_closed
 on node2 pkill -CONT -x cfs-migrated

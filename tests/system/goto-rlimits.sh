@@ -41,8 +41,10 @@ on node2 prlimit --pid "$daemon" --core=0:1024 --sigpending=500:500
 if (($((0x$(on node2 sed -n 's/CapEff:\t//p' "/proc/$daemon/status") >> 24 & 1)))); then
 	on node1 cfs migrate "$pid" node2
 	must_be "its limits, with CAP_SYS_RESOURCE" "$(limits_on node2)" "$limits"
+	skip_scene "the refusal of a higher limit" "needs a daemon without CAP_SYS_RESOURCE"
 	exit 0
 fi
+skip_scene "a move that raises a hard limit" "needs CAP_SYS_RESOURCE"
 must_fail "node2: rlimit core " on node1 cfs migrate --dry-run "$pid" node2
 must_fail "node2: rlimit core " on node1 cfs migrate "$pid" node2
 must_fail "hard limit core" on node1 cfs restart --force --node node2 /cluster/w/saved

@@ -83,4 +83,6 @@ if (($(nproc) > 1)); then
 	step "an affinity"
 	begin node1 'os.sched_setaffinity(0, [min(os.sched_getaffinity(0))])'
 	must_fail "node2: cpu-affinity of thread" on node1 cfs migrate --dry-run "$pid" node2
+else
+	skip_scene "an affinity" "needs two processors"
 fi

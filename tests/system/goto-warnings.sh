@@ -146,6 +146,8 @@ if on node1 sh -c 'cd /cluster; echo "void _start(void) { for (;;) asm volatile(
 	said=$(on node1 sh -c 'cd /cluster; setsid ./narrow </dev/null >/dev/null 2>&1 &
 		until grep -qx narrow /proc/$!/comm; do sleep 0.1; done; cfs migrate --dry-run $! node2 2>&1; kill $!')
 	[[ $said == *"the processor time that narrow reads of itself starts again"* ]] || fail "the dry run says: $said"
+else
+	skip_scene "a 32-bit program" "needs a compiler and a kernel for i386 programs"
 fi
 
 step "a hidden list of timers"

@@ -136,7 +136,7 @@ for kind in io_uring device tty socket socket.icmp local-file pidfd shared-offse
 	step "refused: $kind"
 	on node1 sh -c "cd /cluster/w && umask 0; rm -f count; : >count; setsid -f $bin/migrate/refuse $kind /cluster/w/count </dev/null >/dev/null 2>&1"
 	eventually 5 "it counts, or has given up" counts_or_ended
-	pid=$(on node1 pgrep -xo refuse) || { step "   not available on this kernel"; continue; }
+	pid=$(on node1 pgrep -xo refuse) || { skip_scene "the refusal of $kind" "needs a kernel that offers it"; continue; }
 	eventually 5 "cantmove has a reason" has_reason
 	must_be "the number of reasons in $cantmove" "$(grep -c . <<<"$cantmove")" 1
 	[[ $cantmove == "${kind%.*} "* ]] || fail "cantmove says: $cantmove"

@@ -60,6 +60,8 @@ done
 if command -v start-stop-daemon >/dev/null; then
 	on node1 sh -c "echo $own >/cluster/w/own.pid"
 	gives "$(command -v start-stop-daemon) -T -p own.pid -n worker -u 1500 -x /cluster/w/worker; echo \$?" 0
+else
+	skip_scene "a check of a pid file" "needs the program start-stop-daemon"
 fi
 
 step "the job's node does not see those names, and the job cannot change them"
@@ -172,7 +174,7 @@ move node3 &
 is_stopped() { on node3 pgrep -r T -x cfs-migrated >/dev/null; }
 is_stopped_or_done() { is_stopped || ! kill -0 $! 2>/dev/null; }
 eventually 20 "the first memory has arrived" is_stopped_or_done
-is_stopped || { wait $!; echo "this kernel has no pre-copy"; exit 0; }
+is_stopped || { wait $!; skip_scene "a parent that dies during a move" "needs a kernel that allows pre-copy"; exit 0; }
 on node1 kill -KILL "$parent"
 eventually 5 "the child has a new parent" on node1 grep -q "^PPid:.$reaper\$" "/proc/$job/status"
 on node3 pkill -CONT -x cfs-migrated

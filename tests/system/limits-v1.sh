@@ -45,6 +45,8 @@ if [[ $all_cpus == *[-,]* ]]; then
 	echo "${all_cpus%%[-,]*}" >"${group[cpuset]}/cpuset.cpus"
 	warns_of_cpuset || fail "a cpuset with one processor gets no warning"
 	echo "$all_cpus" >"${group[cpuset]}/cpuset.cpus"
+else
+	skip_scene "a narrow cpuset" "needs two processors"
 fi
 for node in node2 node3 home; do
 	on node1 sh -c "cd /cluster; cfs migrate \$(cat pid) $node && rm -f shown && : >ask"
@@ -73,7 +75,7 @@ if [[ -e ${group[memory]}/memory.memsw.limit_in_bytes ]]; then
 		until [ -s sleeper ]; do sleep .1; done; cfs migrate --dry-run \$(cat sleeper) node2 2>&1; kill \$(cat sleeper)")
 	[[ $said == *"loses its limits on swap"* ]] || fail "the dry run says: $said"
 else
-	echo "skipped this step: the kernel has no memory.memsw"
+	skip_scene "a limit on swap" "needs a kernel with memory.memsw"
 fi
 
 step "cfs run"

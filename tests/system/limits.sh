@@ -78,4 +78,6 @@ if [[ $file == pids.max ]]; then
 	has_said() { [[ -n $(on node1 cat /cluster/w/out) ]]; }
 	eventually 10 "it says how many it could make" has_said
 	must_be "its children, beside sh and python3" "$(on node1 cat /cluster/w/out)" $((least - 2))
+else
+	skip_scene "the limit on processes" "needs the controller pids in cgroup v2"
 fi

@@ -6,7 +6,7 @@
 . "$(dirname "$0")/../lib/functions.sh"
 requires_lab
 # Before, there is one kernel.pid_max for all pid namespaces, and the nodes would change this machine's.
-printf '6.14\n%s\n' "$(uname -r)" | sort -CV || skip "needs Linux 6.14"
+linux_is_at_least 6.14 || skip "needs Linux 6.14"
 trap lab_cleanup EXIT
 pid_max=/proc/sys/kernel/pid_max
 own=$(<$pid_max)

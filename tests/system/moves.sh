@@ -298,7 +298,7 @@ main()
 	for k in "${!kinds[@]}"; do
 		[[ " ${all_kinds[*]} " == *" ${kinds[k]} "* ]] || fail "there is no kind ${kinds[k]}: use some of ${all_kinds[*]}"
 		needed=${needs[${kinds[k]%-ip}]}
-		path_of "$needed" >/dev/null || { step "no ${kinds[k]}: it needs $needed (./install-deps --programs)"; unset "kinds[k]"; }
+		path_of "$needed" >/dev/null || { skip_scene "${kinds[k]}" "needs $needed (./install-deps --programs)"; unset "kinds[k]"; }
 	done
 	kinds=("${kinds[@]}")
 	((${#kinds[@]} > 0)) || skip "needs one of the programs"

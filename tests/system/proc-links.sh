@@ -81,6 +81,8 @@ if on node1 "${user[@]}" unshare --user true; then
 	# The kernel keeps a user namespace from that process, and the link's text names another file.
 	on node1 "${user[@]}" touch '/tmp/dir/file (deleted)'
 	must_fail "Permission denied" on node1 "${user[@]}" globalview cat "/proc/${near##*/}/fd/3"
+else
+	skip_scene "globalview for a user" "needs user namespaces"
 fi
 
 step "after a move, the links no longer lead to the stub"

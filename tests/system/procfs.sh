@@ -126,6 +126,8 @@ if command -v htop >/dev/null && command -v script >/dev/null; then
 	has_cluster_pid() { grep -qs '\(4\|8\|12\)[0-9]\{6\}' "$dir/htop"; }
 	(trap '' PIPE; eventually 14 "htop shows a cluster pid" has_cluster_pid; while printf q 2>/dev/null; do sleep 0.5; done) |
 		TERM=xterm view script -qc htop /dev/null >"$dir/htop" || fail "htop failed"
+else
+	skip_scene "htop" "needs the programs htop and script"
 fi
 must_be "processors" "$(view grep -c ^processor /proc/cpuinfo)" $((3 * $(grep -c ^processor /proc/cpuinfo)))
 must_be "/proc/self in globalview" "$(view sh -c 'read -r pid rest </proc/self/stat; echo $((pid - $$))')" $node

@@ -17,7 +17,7 @@
 . "$CFS_SRCDIR/tests/lib/spreading.sh"
 requires_lab
 requires_program python3
-printf '6.9\n%s\n' "$(uname -r)" | sort -VC || skip "needs Linux 6.9, to replace a mount's daemon"
+linux_is_at_least 6.9 || skip "needs Linux 6.9, to replace a mount's daemon"
 
 release=${1:-19acdda} level=${2:-7}
 nodes=(node1 node2 node3)

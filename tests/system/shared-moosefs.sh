@@ -92,6 +92,8 @@ if [[ -n ${2:-} ]]; then
 	# MooseFS fails these three wherever it is mounted.
 	ON_LIMIT=3600 on node2 sh -c 'mkdir /cluster/moose/pjd && cd /cluster/moose/pjd &&
 		find "$1/tests" -name "*.t" | grep -v "open/06\|utimensat/0[89]" | sort | xargs prove -Q' sh "$2"
+else
+	skip_scene "pjdfstest" "needs its directory as the second argument"
 fi
 
 step "destroyed"

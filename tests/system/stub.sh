@@ -239,7 +239,7 @@ cmp got sent && echo "the same"
 END
 
 scenes="lines resized interrupted background python pipeline pager members"
-if on node1 sh -c 'command -v vi' >/dev/null; then scenes+=" editor"; else step "   without an editor: there is no vi"; fi
+if on node1 sh -c 'command -v vi' >/dev/null; then scenes+=" editor"; else skip_scene "an editor" "needs the program vi"; fi
 step "a process that ends while it moves, or right after"
 on node1 bash -c 'cd /cluster; for ((i = 0; i < 20; i++)); do
 	sh -c "sleep 0.$((5 + 7 * i / 10)); exit 7" </dev/null >/dev/null 2>&1 & (echo node2 >proc/$!/goto) 2>/dev/null; wait $!; echo $?; done' |

@@ -7,7 +7,7 @@
 requires_lab
 requires_program python3
 requires_program mkfs.ext4
-printf '6.18\n%s\n' "$(uname -r)" | sort -CV || skip "needs Linux 6.18"
+linux_is_at_least 6.18 || skip "needs Linux 6.18"
 trap lab_cleanup EXIT
 
 nodes=(node1 node2 node3)

@@ -11,7 +11,7 @@ requires_lab
 machines=${1:-60}
 max=$((machines < 500 ? 511 : 8191))
 # More than 511 nodes lower kernel.pid_max, which older kernels share between all namespaces.
-((max == 511)) || printf '6.14\n%s\n' "$(uname -r)" | sort -CV || skip "needs Linux 6.14"
+((max == 511)) || linux_is_at_least 6.14 || skip "needs Linux 6.14"
 trap lab_cleanup EXIT
 
 tokens() { on node1 cfs token --list --json | python3 -c "import json, sys; t = json.load(sys.stdin); print($1)"; }

@@ -244,7 +244,7 @@ step_server()
 step_shell()
 {
 	local how scenes="background pipeline"
-	! on node1 sh -c 'command -v vi' >/dev/null || scenes+=" editor"
+	if on node1 sh -c 'command -v vi' >/dev/null; then scenes+=" editor"; else skip_scene "an editor" "needs the program vi"; fi
 	on node1 mkdir /cluster/w
 	for how in stay move; do
 		# shellcheck disable=SC2086
@@ -406,7 +406,7 @@ step_vm()
 {
 	local pid
 	if ! command -v qemu-system-x86_64 >/dev/null; then
-		tell "Skipped the virtual machine: it needs QEMU (./install-deps --programs)."
+		skip_scene "the virtual machine" "needs QEMU (./install-deps --programs)"
 		return
 	fi
 	assemble_counter "$work/disk"

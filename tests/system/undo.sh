@@ -78,11 +78,11 @@ eventually 20 "all replicas are in sync" all_in_sync
 
 step "the job's mount lives on"
 work
-if printf '6.9\n%s\n' "$(uname -r)" | sort -CV; then
+if linux_is_at_least 6.9; then
 	restart_mount
 	in_job unshare --pid --fork mkdir /cluster/work/nested
 else
-	step "skipped: a restart of the mount's daemon needs Linux 6.9"
+	skip_scene "a restart of the mount's daemon" "needs Linux 6.9"
 fi
 must_fail "past that epoch" undo node2 roll-back 1
 take_over

@@ -38,6 +38,8 @@ on node1 cp "/cluster/vm/$disk" /cluster/roots.img
 refused "Permission denied" run --vm /cluster/roots.img
 if ! as_user node1 test -w /dev/kvm; then
 	refused "node1: the virtual machine needs KVM, but" run --vm --accel kvm "$disk"
+else
+	skip_scene "the refusal of --accel kvm" "needs a user who cannot open /dev/kvm"
 fi
 
 step "it runs, and is listed"

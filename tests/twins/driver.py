@@ -211,7 +211,7 @@ def main(command, seed, *names):
     twins = [known[name] for name in names or known]
     if command == "missing":
         for twin in filter(Twin.missing, twins):
-            say(f"skipped {twin.name}: it needs {' '.join(twin.missing())}")
+            say(f"skipped scene: {twin.name}: needs {' '.join(twin.missing())}")
         return
     run = {"move": move, "start": start, "advance": advance, "leave-out": leave_out, "finish": finish}[command]
     run([twin for twin in twins if not twin.missing()], seed)

@@ -30,3 +30,25 @@ must_read_as() # NODE PATH ORIGINAL
 {
 	on "$1" dd if="$2" iflag=direct bs=1M status=none | cmp - "$3" || fail "$2 has changed, read on $1"
 }
+
+# ---- for a test that NAME-spread.sh runs again, with CFS_LAB_SPREAD=1 ----
+
+is_spread_run() { [[ ${CFS_LAB_SPREAD:-} == 1 ]]; }
+has_spread_more_than() { (($(spread_bytes "$1" "$2") > $3)); } # NODE FILESYSTEM BYTES
+
+# Each filesystem must have a file of 2 MiB or more.
+spread_if_asked() # NODE FILESYSTEM...
+{
+	local fs
+	is_spread_run || return 0
+	for fs in "${@:2}"; do
+		start_spreading "$1" "$fs"
+		eventually 60 "$fs has data on data volumes" has_spread_more_than "$1" "$fs" 0
+	done
+	eventually 60 "the data volumes are in sync" data_volumes_in_sync "$1"
+}
+
+data_volumes_in_sync() # NODE
+{
+	[[ $(says "$1" 'all(v["server"] and len(v["in_sync"]) == len(v["members"]) for v in s["data_volumes"])') == True ]]
+}

@@ -25,7 +25,8 @@ class Lab:
 
     def __init__(self, build, name="bench", source=TOP, nr_nodes=None):
         self.base = [source / "tests/lab"]
-        self.env = dict(os.environ, CFS_LAB=name, CFS_BUILDDIR=str(build))
+        # The baselines and the client without a replica need unspread data. Other runs set spread=on.
+        self.env = dict(os.environ, CFS_SPREAD="off", CFS_LAB=name, CFS_BUILDDIR=str(build))
         self.build = build
         self.name = name
         self.nr_nodes = nr_nodes or len(NODES)

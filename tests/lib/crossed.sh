@@ -81,6 +81,8 @@ start_cluster()
 	# Level 7 has no intent log.
 	[[ $event != upgrade ]] || level=(--level "$([[ $fault == flip-intent ]] && echo 8 || echo $((7 + seed % 2)))")
 	client=node1
+	# The faults aim at backing files. With --spread, spread_files turns spreading on for existing files.
+	export CFS_SPREAD=off
 	lab up "$count" --disk "$disk:320m" --no-mount "${level[@]}"
 	lab start node1
 	eventually 60 "the filesystem is created" on node1 cfs fs create "$FS" --at "$TOP" --copies "$replicas" >/dev/null

@@ -15,7 +15,8 @@ MIB=128 MOST_TENTHS=80
 start_counted() { on "$1" env LD_PRELOAD="$preload" CFS_COPIES=/run/copies "${@:2}"; } # NODE COMMAND...
 counted() { on "$1" od -An -tu8 /run/copies; } # NODE
 
-lab up ${#nodes[@]} --no-mount
+# This is the path through the primary. Spread data bypasses it, and node4 would store some.
+CFS_SPREAD=off lab up ${#nodes[@]} --no-mount
 eventually 30 "three replicas are in sync" copies_in_sync node1 3
 for node in "${nodes[@]}"; do
 	lab kill "$node"

@@ -13,7 +13,7 @@ fs() { on node1 cfs fs "$@" </dev/null; }
 shown() { fs show "$1" --json | python3 -c "import json, sys; f = json.load(sys.stdin); print($2)"; }	# NAME EXPRESSION
 has_copies() { [[ $(shown "$1" '*[m["node"] for m in f["members"]], len(f["in_sync"])') == "${*:2} $(($# - 1))" ]]; }	# NAME NODE...
 servers() { says node1 '*sorted(f["server"] for f in s["filesystems"])'; }
-stores() { [[ $(on "$1" ls /var/lib/cfs/fs | xargs) == "${*:2}" ]]; }	# NODE ID...
+stores_nothing() { [[ -z $(on "$1" ls "${@:2}" /var/lib/cfs/fs) ]]; }	# NODE LS-OPTION...
 on_terminal() { on node1 python3 -c 'import os, pty, sys
 pid, master = pty.fork()
 if not pid: os.execvp("cfs", sys.argv[2:])
@@ -52,7 +52,7 @@ began=$SECONDS said=$(fs copies add a node1)
 fs set a rate=none
 fs copies remove a node4
 has_copies a node1 node2 || fail "a is elsewhere"
-eventually 10 "node4 removes its copy" stores node4
+eventually 10 "node4 removes its copy" stores_nothing node4 --ignore '1?????????*'	# data volumes
 must_fail "would have no replica" fs copies remove b node1
 ! is_short || nothing_was_lost
 end_if_short
@@ -80,7 +80,7 @@ fs policy manual >/dev/null
 
 step "a node is drained, misses its deadline while another is down, and comes back"
 on node2 cfs drain node1
-eventually 10 "node1 removes its copies" stores node1
+eventually 10 "node1 removes its copies" stores_nothing node1
 must_be "how many copies they have" "$(says node1 '*[len(f["in_sync"]) for f in s["filesystems"]]')" "3 2 2 3"
 must_fail "node1 is drained" fs move a node1
 fs create lone --at /cluster/lone --on node4

@@ -17,7 +17,8 @@ members() { says node1 '" ".join(f["members"])'; }
 has_three_members() { [[ $(members | wc -w) == 3 ]]; }
 is_freed() { (($(on "$1" du -sm /var/lib/cfs/fs | cut -f1) < 20)); }
 
-lab up 4
+# The data must be in the replica that moves, so that copying it takes time and freeing it shows.
+CFS_SPREAD=off lab up 4
 eventually 60 "three copies are in sync" copies_in_sync node1 3
 on node1 sh -c 'mkdir /cluster/t && dd if=/dev/urandom bs=1M count=60 of=/cluster/t/data 2>/dev/null'
 sum=$(on node2 sha256sum /cluster/t/data)

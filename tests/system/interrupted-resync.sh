@@ -17,7 +17,8 @@ old_files() { on "$client" sh -c 'cd /cluster/data; find old -type f | sort | xa
 
 lab up 3 --disk ext4:400m
 eventually 60 "three replicas are in sync" copies_in_sync node1 3
-on node1 cfs fs create data --at /cluster/data --copies 2 >/dev/null
+# The resync that is interrupted must be the one that copies the large file.
+on node1 cfs fs create data --at /cluster/data --copies 2 --spread off >/dev/null
 eventually 60 "two replicas are in sync" has 'len(f["in_sync"])' 2
 primary=$(data_says 'f["server"]')
 backup=$(data_says '(set(f["members"]) - {f["server"]}).pop()')

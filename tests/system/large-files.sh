@@ -9,7 +9,8 @@ trap lab_cleanup EXIT
 nodes=(node1 node2 node3 node4)
 must_equal() { must_be "$1" "$(sums node2 "$1")" "$(sums node4 "$2")"; } # DIR TWIN
 
-lab up 4 --disk 2g
+# The first scene needs a file that was written before spreading began.
+CFS_SPREAD=off lab up 4 --disk 2g
 eventually 60 "three replicas are in sync" copies_in_sync node1 3
 on node4 mkdir /cluster/d /tmp/twin
 

@@ -106,7 +106,7 @@ ask_any() { local n; for n in "${nodes[@]}"; do ON_LIMIT=60 says "$n" "$1" 2>/de
 server() { ask_any "[f['server'] for f in s['filesystems'] if f['name'] == '$1'][0]"; }	# FILESYSTEM
 leader() { ask_any "s['leader']"; }
 in_sync() { [[ $(ask_any '{len(f[k]) for f in s["filesystems"] for k in ("in_sync", "members")}') == "{$copies}" ]]; }
-volumes_in_sync() { [[ $(ask_any 'all(v["server"] and len(v["in_sync"]) == len(v["members"]) for v in s["data_volumes"])') == True ]]; }
+volumes_in_sync() { [[ $(ask_any 'all(v["server"] and len(v["in_sync"]) == len(v["members"]) for v in s.get("data_volumes", []))') == True ]]; }
 order() { eventually 120 "cfs $*" on node1 cfs "$@" >/dev/null; }
 
 # What the last drain or change of copies has asked for is taken back.
@@ -120,7 +120,7 @@ all_in_sync()
 {
 	undo_placing
 	eventually 120 "all copies are in sync" in_sync
-	[[ -z $spreads ]] || eventually 120 "all data volumes are in sync" volumes_in_sync
+	eventually 120 "all data volumes are in sync" volumes_in_sync
 }
 
 # Failovers gather the filesystems on few nodes: each gets a server of its own again, or they are balanced.

@@ -3,6 +3,7 @@
 #
 # cfs export gives GNU tar all that a replica holds, never changes the replica, and names damage.
 . "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/spreading.sh"
 requires_lab
 requires_program python3
 trap lab_cleanup EXIT
@@ -35,6 +36,7 @@ lab up 1 --disk ext4:256m
 on node1 cfs fs create data --at /cluster/data
 tree make /cluster/data
 on node1 python3 -c 'import os, stat; os.mknod("/cluster/socket", stat.S_IFSOCK)'
+spread_if_asked node1 data
 on node1 cfs sync
 expected=$(tree list /cluster/data)
 large=$(run 'printf %016x $(($(stat -c %i /cluster/data/large) & 0xffffffff))')
@@ -75,6 +77,9 @@ run "mkdir /tmp/ro; mount --bind -o ro $state /tmp/ro"
 unpack /tmp/ro/fs/2 || fail "$said"
 must_say "the machine went down"
 must_match
+
+# The remaining scenes damage the backing file, which the spread data has left.
+! is_spread_run || exit 0
 
 step "damage in a synced file does not pass for an unsynced write"
 backing=$state/fs/2/data/${large: -2}/$large

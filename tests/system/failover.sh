@@ -5,6 +5,7 @@
 # doubled, the stall stays under two seconds, and the node that comes back is in sync again.
 # CFS_ROUNDS (4) rounds; each second one cuts the network instead of killing.
 . "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/spreading.sh"
 requires_lab
 trap lab_cleanup EXIT
 rounds=${CFS_ROUNDS:-$(short_or_full 1 4)}
@@ -12,13 +13,16 @@ recorder=${CFS_BUILDDIR:-$CFS_SRCDIR/build}/tests/lib/recorder
 out=$(mktemp -d)
 
 field() { sed -n "s/.*\"$1\": \([0-9.]*\).*/\1/p" "$2"; }
+large() { on "$1" python3 "$CFS_SRCDIR/tests/lib/large_files.py" "$2" "/cluster/large.$3" 32 "${@:4}" >/dev/null; } # NODE read|write ROUND [SECONDS]
 
 lab up 3
+! is_spread_run || large node1 write 0
 longest=0
 for ((i = 1; i <= rounds; i++)); do
 	server=$(says node1 'f["server"]')
 	mapfile -t clients < <(printf 'node%d\n' 1 2 3 | grep -vx "$server")
 	eventually 60 "all nodes are in sync" copies_in_sync "${clients[0]}" 3
+	spread_if_asked "${clients[0]}" root
 	how='kill'
 	((i % 2)) || how='cut'
 	step "round $i: $how $server, which serves"
@@ -28,12 +32,18 @@ for ((i = 1; i <= rounds; i++)); do
 		pids+=($!)
 	done
 	for c in "${clients[@]}"; do eventually 10 "$c writes" on "$c" test -s "/cluster/$c.$i"; done
+	if is_spread_run; then
+		large "${clients[0]}" write "$i" 3 &
+		pids+=($!)
+		large "${clients[1]}" read $((i - 1)) 3 &
+		pids+=($!)
+	fi
 	sleep 0.5
 	lab "$how" "$server"
 	sleep 3
 	for c in "${clients[@]}"; do on "$c" touch "/run/stop.$i"; done
 	for pid in "${pids[@]}"; do
-		wait "$pid" || { cat "$out"/*.err; fail "a recorder saw an error"; }
+		wait "$pid" || { cat "$out"/*.err; fail "a program saw an error"; }
 	done
 	for c in "${clients[@]}"; do
 		n=$(field records "$out/$c")
@@ -49,6 +59,7 @@ for ((i = 1; i <= rounds; i++)); do
 	for c in "${clients[@]}"; do
 		on "$server" "$recorder" --verify "/cluster/$c.$i" "$(field records "$out/$c")" || fail "records of $c, read on $server"
 	done
+	! is_spread_run || large "$server" read "$i"
 done
 rm -rf "$out"
 step "longest stall of all: $longest ms"

@@ -7,6 +7,7 @@
 #
 #   power-loss.sh [FILESYSTEM SEED...]    only the part with seeds, on disks with ext4 or xfs
 . "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/spreading.sh"
 requires_lab
 requires_program python3
 requires_program mkfs.xfs
@@ -50,7 +51,15 @@ f = os.open(sys.argv[1], os.O_CREAT | os.O_WRONLY | os.O_TRUNC, 0o644)
 os.write(f, sys.argv[2].encode())
 os.fsync(f)' "$2" "$3"; }
 content() { on "$1" cat "$2"; }
-survivors() { on "$1" python3 "$CFS_SRCDIR/tests/lib/survivors.py" "$2" "/cluster/seed$3" "$3"; }
+survivors() # NODE write|check SEED
+{
+	# The large file comes first, because its fsync would also save the unsynced changes.
+	if is_spread_run; then
+		on "$1" python3 "$CFS_SRCDIR/tests/lib/large_files.py" "${2/check/read}" "/cluster/large$3" 12 >/dev/null || return
+		[[ $2 == check ]] || spread_if_asked "$1" root
+	fi
+	on "$1" python3 "$CFS_SRCDIR/tests/lib/survivors.py" "$2" "/cluster/seed$3" "$3"
+}
 
 # Whatever the kernel and the disks had written by then: looked at from each of the three nodes.
 any_subset() # SEED...

@@ -4,6 +4,7 @@
 # Two of three nodes are lost with their state. cfs recover continues from the third, however often
 # it is killed. New nodes join, and the old ones are refused when they return as a majority.
 . "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/spreading.sh"
 requires_lab
 requires_program python3
 requires_program strace
@@ -30,6 +31,10 @@ for node in node1 node2 node3; do
 		done
 		cfs sync' sh "$node"
 done
+if is_spread_run; then
+	on node1 sh -ec 'for dir in /cluster /cluster/a /cluster/a/b; do head -c 6M /dev/urandom >>$dir/from-node2; done; cfs sync'
+	spread_if_asked node1 root a b
+fi
 expected=$(sums node2)
 must_be "the number of files" "$(wc -l <<<"$expected")" 18
 old_token=$(on node1 cfs token | grep -o 'cfs[^ ]\{40,\}' | head -n 1)
@@ -42,6 +47,7 @@ must_fail "needs no recovery" on node3 cfs recover --yes
 lab start node3
 
 step "node3 is lost, and later node2"
+spread_if_asked node1 root
 eventually 30 "all replicas are in sync" all_in_sync node1 3
 lab kill node3
 on node1 sh -ec 'echo late >/cluster/late; cfs sync; cfs token >/dev/null'

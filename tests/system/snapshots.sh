@@ -4,6 +4,7 @@
 # Snapshots as users and administrators see them: .snapshots, diff, rollback, send and receive.
 # shellcheck disable=SC2016 # for the nodes' shells
 . "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/spreading.sh"
 requires_lab
 requires_program setfacl
 requires_program python3
@@ -31,6 +32,7 @@ in_home node2 'install -d -o 1234 -m 700 ann; mkdir -p private/open many; chmod 
 	truncate -s 100M sparse; echo end >>sparse; ln -s ann/thesis.tex link; ln large twin; mkfifo fifo
 	setfacl -d -m u:1234:rx many; setfattr -n user.note -v old large; install -m 4755 /bin/true setuid
 	for i in $(seq 400); do : >many/$i; done'
+spread_if_asked node1 home
 snapshot create home mon
 monday=$(listing node3 /cluster/home)
 in_home node3 'echo other >ann/thesis.tex; dd if=/dev/zero of=large bs=5000 seek=100 count=3 conv=notrunc status=none
@@ -163,6 +165,9 @@ must_equal "$monday" /cluster/home/.snapshots/mon
 must_contain "$(on node1 cfs events)" "snapshot-removed fs=home snapshot=tue"
 on node1 cfs scrub home >/dev/null
 on node1 cfs quota check --fs home >/dev/null
+
+# The remaining scenes have one disk, so there is nowhere to spread to.
+! is_spread_run || exit 0
 
 step "a full disk removes the oldest scheduled snapshot, and then refuses"
 lab down

@@ -5,7 +5,7 @@
 # cfs upgrade names each old node, mount and job, and after the raise the old programs are refused
 # with a reason.
 #
-#   level.sh [19acdda|7b423747]
+#   level.sh [19acdda|7b423747|c80b7d93]
 . "$(dirname "$0")/../lib/functions.sh"
 . "$CFS_SRCDIR/tests/lib/releases.sh"
 requires_lab
@@ -14,7 +14,8 @@ release=${1:-19acdda}
 case $release in
 19acdda) old_version=0.1.0 old_level=7 old_format=1 refusal="speaks protocol version $newest_level, this node 7" ;;
 7b423747) old_version=0.2.0 old_level=8 old_format=8 refusal="at level $newest_level, and this version supports level 8" ;;
-*) fail "usage: level.sh [19acdda|7b423747]" ;;
+c80b7d93) old_version=0.3.0 old_level=9 old_format=9 refusal="at level $newest_level, and this version supports level 9" ;;
+*) fail "usage: level.sh [19acdda|7b423747|c80b7d93]" ;;
 esac
 out=$(mktemp -d -p /var/tmp)	# every node sees it
 trap 'rm -rf "$out"' EXIT

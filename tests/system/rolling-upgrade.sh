@@ -10,16 +10,22 @@
 # From 0.2.0 on, servers with a TCP socket, a Unix socket and local files take part. The old release
 # moves them, and the new one moves them again. It also restarts the old release's checkpoints.
 #
+# From 0.3.0 on, the cluster has an added disk, a tier and declared jobs. After each step, the node
+# writes spread and cold data and takes a snapshot, and another node reads those of the step before.
+#
 #   rolling-upgrade.sh [COMMIT LEVEL]     default: 19acdda 7
 . "$(dirname "$0")/../lib/functions.sh"
 . "$CFS_SRCDIR/tests/lib/damage.sh"
 . "$CFS_SRCDIR/tests/lib/releases.sh"
+. "$CFS_SRCDIR/tests/lib/s3.sh"
 . "$CFS_SRCDIR/tests/lib/spreading.sh"
+. "$CFS_SRCDIR/tests/lib/level9.sh"
 requires_lab
 requires_program python3
 linux_is_at_least 6.9 || skip "needs Linux 6.9, to replace a mount's daemon"
 
 release=${1:-19acdda} level=${2:-7}
+((level < 9)) || requires_level_9
 nodes=(node1 node2 node3)
 diary=$CFS_SRCDIR/tests/lib/diary.py
 journal=$CFS_SRCDIR/tests/lib/journal.py
@@ -198,12 +204,49 @@ restart_job() # NAME NODE
 	must_be "the log of $1" "$(on node1 cat "$dir/log")" "$hash"$'\n'"$hash"
 }
 
+# ---- snapshots, spread data and the tier ----
+
+round=0
+
+# Each round replaces the file, so the earlier contents stay only in snapshots.
+write_round() # NODE
+{
+	local fs
+	round=$((round + 1))
+	head -c 3M /dev/urandom >"$out/round$round"
+	for fs in spread cold; do
+		on "$1" cfs fs move "$fs" "$1" >/dev/null
+		on "$1" rm -f "/cluster/$fs/file"
+		on "$1" dd if="$out/round$round" of="/cluster/$fs/file" bs=3M conv=fsync status=none
+	done
+	eventually 60 "the file has spread" has_spread_more_than "$1" spread $((round * (2 << 20) - 1))
+	eventually 60 "the file is in the tier" tier_holds $((round * (2 << 20)))
+	for fs in spread cold; do on "$1" cfs snapshot create "$fs" "round$round" >/dev/null; done
+}
+
+read_round() # NODE ROUND
+{
+	local fs
+	for fs in spread cold; do must_read_as "$1" "/cluster/$fs/.snapshots/round$2/file" "$out/round$2"; done
+}
+
+use_storage_and_jobs() # NODE
+{
+	write_round "$1"
+	read_round "${nodes[${1#node} % 3]}" $((round - 1))
+	added_disk_is_used || fail "the added disk has no replica"
+	job_of_owner restart --wait yearly >/dev/null
+	eventually 30 "the scheduled job has run" job_has_run yearly "$round"
+	eventually 60 "the declared server runs" declared_server_runs
+}
+declared_server_runs() { [[ $(for node in "${nodes[@]}"; do running "$node" -u "$JOB_OWNER" -x sleep; done | wc -l) == 1 ]]; }
+
 # ---- the upgrade ----
 
 is_healthy()
 {
 	[[ $(says "$1" 'all(n["state"] == "UP" for n in s["nodes"]) and
-		all(len(f["in_sync"]) == 3 for f in s["filesystems"])' 2>/dev/null) == True ]]
+		all(len(f["in_sync"]) == 3 for f in s["filesystems"] + s.get("data_volumes", []))' 2>/dev/null) == True ]]
 }
 has_stopped() { ! on "$1" pidof cfsd cfs-migrated >/dev/null; }
 # A process that runs a replaced file has "(deleted)" behind its path.
@@ -227,6 +270,7 @@ switch_node() # NODE old|new
 	eventually 60 "all replicas are in sync" is_healthy "$1"
 	all_go_on
 	locks_are_held "$1" || fail "$1 does not see all locks"
+	((level < 9)) || use_storage_and_jobs "$1"
 }
 
 # What an administrator and a user do meanwhile, each time between an old and a new node.
@@ -256,6 +300,7 @@ use_both_versions() # NAME OLD-NODE NEW-NODE
 
 step "a cluster of $release at level $level, with three filesystems"
 lab up 3 --no-start
+((level < 9)) || prepare_level_9
 for node in "${nodes[@]}"; do
 	install_programs "$node" "$out/old"
 	lab start "$node" --no-mount
@@ -271,6 +316,11 @@ on node1 cfs quota set --cluster --user 2001 100G >/dev/null
 eventually 60 "all replicas are in sync" is_healthy node1
 head -c 10000000 /dev/urandom >"$out/large"
 on node1 cp "$out/large" /cluster/large
+if ((level >= 9)); then
+	step "the old release gets a disk, a tier, snapshots and declared jobs"
+	use_level_9
+	write_round node1
+fi
 mkdir "$out/meet"
 for node in "${nodes[@]}"; do
 	start_diary "$node"
@@ -335,6 +385,7 @@ waiter=$!
 eventually 30 "cfs upgrade waits" grep -qs "waiting for" "$out/wait"
 stop_journal moved-by-old
 stop_journal run-by-old
+((level < 9)) || job_of_owner restart --wait server
 wait "$waiter" || fail "the level was not raised: $(cat "$out/wait")"
 has_newest_level() { [[ $(says "$1" 's["level"]') == "$newest_level" ]]; }
 for node in "${nodes[@]}"; do eventually 30 "$node knows the new level" has_newest_level "$node"; done
@@ -354,6 +405,13 @@ step "the large file of the old release spreads"
 start_spreading node1 root
 await_spread /cluster/large "${nodes[@]}"
 for node in "${nodes[@]}"; do must_read_as "$node" /cluster/large "$out/large"; done
+
+if ((level >= 9)); then
+	step "the snapshots of all steps are whole"
+	for ((i = 1; i <= round; i++)); do read_round node3 "$i"; done
+	eventually 60 "a scrub is clean" scrub_is_clean node1 spread cold
+	eventually 60 "the cluster is healthy" on node1 cfs status --check >/dev/null
+fi
 
 step "every acknowledged write is there"
 all_go_on

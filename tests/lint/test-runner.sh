@@ -3,7 +3,7 @@
 #
 # CI's fixed tests and the shares together have each system test once, and the summary of ./check
 # counts the scenes that tests leave out.
-CFS_PLAIN_PATHS=1	# no node needs to see the checkout
+export CFS_PLAIN_PATHS=1	# no node needs to see the checkout
 . "$(dirname "$0")/../lib/functions.sh"
 . "$CFS_SRCDIR/tests/lib/results.sh"
 top=$(mktemp -d)

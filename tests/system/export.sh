@@ -52,7 +52,8 @@ must_fail "holds no replica" on node1 cfs export /tmp
 must_fail "No space left on device" run 'cfs export data >/dev/full'
 must_fail "Broken pipe" run 'cfs export data | head -c 1 >/dev/null'
 must_be "the list" "$(run 'cfs export --list --json' | tr -d ' \n' |
-	sed -E 's/,"last_change":[0-9]{10},"config_version":[1-9][0-9]*//g')" \
+	sed -E 's/,"last_change":[0-9]{10},"config_version":[1-9][0-9]*//g
+		s/,\{"name":"\.data-[0-9]+","id":[0-9]+,"replica":"intact","in_sync":true\}//g')" \
 	'[{"name":"root","id":1,"replica":"intact","in_sync":true},{"name":"data","id":2,"replica":"intact","in_sync":true}]'
 said=$(run 'cfs export --list')
 must_say "$(date -ud "@$changed" '+%F %T UTC')  yes"

@@ -4,13 +4,17 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "cfsd/objects/job.h"
+#include "cluster/config/config_tier.h"
 #include "common/array.h"
+#include "common/nsec.h"
 #include "fs/objects/catalog.h"
 
 /* Each pass costs a sync. */
 enum { PAUSE_MS = 500 };
+enum { PASSES_PER_GRACE = 16, DAY_MS = 86400000 };
 
 void garbage_tick(struct volume *v)
 {
@@ -43,20 +47,115 @@ static int by_place_and_name(const void *a_, const void *b_)
 	return 0;
 }
 
+/* ---- which objects may go ---- */
+
+/* The removal of a tier deletes its whole folder at the end, and nothing if it is cancelled. */
+static bool is_left_behind(const struct volume *v, uint32_t place)
+{
+	const struct config_tier *t = config_tier_by_id(v->svc->config, place & ~PLACE_TIER);
+
+	return place & PLACE_TIER && (!t || t->removal);
+}
+
+/* UINT64_MAX: for ever. */
+static uint64_t grace_s_of(const struct volume *v, uint32_t place)
+{
+	const struct config_tier *t = config_tier_by_id(v->svc->config, place & ~PLACE_TIER);
+
+	if (!(place & PLACE_TIER) || !t || t->removal)
+		return 0;
+	return t->is_read_only ? UINT64_MAX : config_tier_grace_s(t);
+}
+
+static uint64_t shortest_grace_s(const struct volume *v)
+{
+	VIEW_SCAN(s, store_view(v->store), KEY_OF(META_PLACE, PLACE_TIER), VIEW_SAME_KIND);
+	uint64_t shortest = UINT64_MAX;
+	struct wire_place_usage u;
+
+	while (view_next(&s))
+		if (!catalog_usage_decode(&s, &u) && u.garbage)
+			shortest = MIN(shortest, grace_s_of(v, u.place));
+	return shortest;
+}
+
+/* The grace time of an object begins when a pass first meets it. */
 static void list_garbage(struct volume *v, struct collector *c, bool in_tiers)
 {
 	VIEW_SCAN(s, store_view(v->store), &c->pass.next, VIEW_SAME_KIND);
+	const uint64_t now_s = nsec_now() / NSEC_PER_SEC;
+	MAP_EDIT(e, store_view(v->store));
 	struct catalog_entry entry;
 
+	for (unsigned i = 0; i < JOB_KEYS && key_pass_next(v, &c->pass, &s); i++) {
+		uint64_t grace_s;
+
+		if (catalog_decode(s.at.val, s.at.vlen, &entry) ||
+		    !!(entry.object.place & PLACE_TIER) != in_tiers)
+			continue;
+		grace_s = grace_s_of(v, entry.object.place);
+		if (!grace_s || (entry.used_s && now_s - MIN(now_s, entry.used_s) > grace_s))
+			s.err = ARRAY_ADD(c->objects, c->nr_objects, entry.object);
+		else if (!entry.used_s && grace_s != UINT64_MAX)
+			s.err = catalog_date_garbage(&e.keys, &entry.object, now_s);
+	}
+	if (in_tiers)
+		job_commit(v, &e, s.err);
+	else if (s.err)
+		v->serving->objects.new_garbage.is_complete = false;
+}
+
+static void find_in_tiers(struct volume *v, struct collector *c)
+{
+	struct object_service *s = &v->serving->objects;
+	struct tier_garbage *g = &s->tier_garbage;
+
+	if (g->usage_ms != s->usage.ms)
+		*g = (struct tier_garbage){ s->usage.ms, s->usage.has_garbage[1] ?
+								 shortest_grace_s(v) :
+								 UINT64_MAX };
+	if (s->usage.has_garbage[1] && g->grace_s != UINT64_MAX)
+		key_pass_begin(v, &c->pass, META_GARBAGE,
+			       PAUSE_MS + MIN(g->grace_s * 1000 / PASSES_PER_GRACE, DAY_MS));
+	if (c->pass.next.len)
+		list_garbage(v, c, true);
+}
+
+static void find_on_volumes(struct volume *v, struct collector *c)
+{
+	struct object_service *s = &v->serving->objects;
+	struct new_garbage *g = &s->new_garbage;
+
+	if (!c->pass.next.len) {
+		if (!s->usage.has_garbage[0] ||
+		    !key_pass_begin(v, &c->pass, META_GARBAGE, PAUSE_MS))
+			return;
+		if (g->is_complete) {
+			free(c->objects);
+			c->objects = TAKE_PTR(g->objects);
+			c->nr_objects = g->nr;
+			key_pass_end(v, &c->pass);
+		}
+		g->nr = 0;
+		g->is_complete = true;
+	}
+	if (c->pass.next.len)
+		list_garbage(v, c, false);
+}
+
+static void find_garbage(struct volume *v, struct collector *c, bool in_tiers)
+{
 	c->nr_objects = c->nr_done = 0;
 	c->lsn = store_position(v->store).lsn;
-	for (unsigned i = 0; i < JOB_KEYS && key_pass_next(v, &c->pass, &s); i++)
-		if (!catalog_decode(s.at.val, s.at.vlen, &entry) &&
-		    !!(entry.object.place & PLACE_TIER) == in_tiers)
-			s.err = ARRAY_ADD(c->objects, c->nr_objects, entry.object);
+	if (in_tiers)
+		find_in_tiers(v, c);
+	else
+		find_on_volumes(v, c);
 	if (c->nr_objects)
 		qsort(c->objects, c->nr_objects, sizeof(*c->objects), by_place_and_name);
 }
+
+/* ---- deleting them ---- */
 
 static void begin_deletion(struct volume *v, struct collector *c)
 {
@@ -68,6 +167,11 @@ static void begin_deletion(struct volume *v, struct collector *c)
 		const struct object_name name = object_name(v->fs, &first[c->nr_asked++]);
 
 		wire_put_bytes(&c->names, name.text, sizeof(name.text));
+	}
+	if (is_left_behind(v, first->place)) {
+		job_call_release(&c->deletion);
+		job_wake(v);
+		return;
 	}
 	job_call_start(v, &c->deletion,
 		       &(struct object_request){ .verb = OBJECT_DELETE,
@@ -84,7 +188,8 @@ static void end_deletion(struct volume *v, struct collector *c)
 
 	for (size_t i = 0; !r && i < c->nr_asked; i++)
 		r = catalog_forget_garbage(&e.keys, &c->objects[c->nr_done + i]);
-	job_commit(v, &e, r);
+	if (job_commit(v, &e, r) < 0 && !(c->objects[c->nr_done].place & PLACE_TIER))
+		v->serving->objects.new_garbage.is_complete = false;
 	c->nr_done += c->nr_asked;
 	c->nr_asked = 0;
 }
@@ -100,10 +205,8 @@ void garbage_step(struct volume *v)
 			continue;
 		if (c->nr_asked)
 			end_deletion(v, c);
-		if (c->nr_done == c->nr_objects &&
-		    (c->pass.next.len || (s->usage.has_garbage[i] &&
-					  key_pass_begin(v, &c->pass, META_GARBAGE, PAUSE_MS))))
-			list_garbage(v, c, i);
+		if (c->nr_done == c->nr_objects)
+			find_garbage(v, c, i);
 		/* A power loss could bring the rows back. */
 		if (c->nr_done < c->nr_objects && job_is_durable(v, c->lsn))
 			begin_deletion(v, c);
@@ -112,7 +215,8 @@ void garbage_step(struct volume *v)
 
 bool garbage_is_busy(const struct object_service *s)
 {
-	return s->cuts.next.len || s->usage.has_garbage[0] || s->usage.has_garbage[1];
+	return s->cuts.next.len || s->usage.has_garbage[0] || s->collectors[1].nr_objects ||
+	       (s->usage.has_garbage[1] && !s->tier_garbage.grace_s);
 }
 
 void garbage_release(struct object_service *s)
@@ -122,4 +226,5 @@ void garbage_release(struct object_service *s)
 		wire_writer_release(&s->collectors[i].names);
 		free(s->collectors[i].objects);
 	}
+	free(s->new_garbage.objects);
 }

@@ -12,9 +12,27 @@
 #include "cluster/config/config_spread.h"
 #include "cluster/config/config_tier.h"
 #include "cluster/config/junction.h"
+#include "common/bytes.h"
+#include "common/nsec.h"
 #include "fs/objects/catalog.h"
 
 enum { FIRST_MS = 3600000, RETRY_MS = 600000, DAY_MS = 86400000 };
+
+static bool may_sweep(const struct config_tier *t)
+{
+	return !t->is_read_only && !t->removal;
+}
+
+/* Changes with the settings that make a sweep keep objects. */
+static uint64_t sum_graces(const struct config *c)
+{
+	uint64_t sum = 0;
+
+	for (size_t i = 0; i < c->nr_tiers; i++)
+		if (may_sweep(&c->tiers[i]))
+			sum += (uint64_t)config_tier_grace_s(&c->tiers[i]) + 1;
+	return sum;
+}
 
 /* The data volumes in order, and then the tiers. 0 at the end. */
 static uint32_t next_place(const struct volume *v, uint32_t after)
@@ -25,7 +43,7 @@ static uint32_t next_place(const struct volume *v, uint32_t after)
 		if (c->fs[i].is_data && c->fs[i].id > after)
 			return c->fs[i].id;
 	for (size_t i = 0; v->svc->conf.tiers && i < c->nr_tiers; i++)
-		if ((c->tiers[i].id | PLACE_TIER) > after)
+		if ((c->tiers[i].id | PLACE_TIER) > after && may_sweep(&c->tiers[i]))
 			return c->tiers[i].id | PLACE_TIER;
 	return 0;
 }
@@ -72,6 +90,35 @@ static int check_object(struct volume *v, struct map_edit *e, struct wire_object
 	return is_being_written(v->serving, &o) ? 0 : catalog_add_garbage(&e->keys, &o);
 }
 
+/* A destroyed filesystem has no catalog, so a key of the root says when its grace time began. */
+static bool is_grace_over(struct volume *v, struct map_edit *e, uint32_t fs)
+{
+	struct sweep *s = &v->serving->objects.sweep;
+	const struct config_tier *t = config_tier_by_id(v->svc->config, s->place & ~PLACE_TIER);
+	const uint64_t now_s = nsec_now() / NSEC_PER_SEC;
+	uint8_t began[sizeof(now_s)];
+	uint64_t end_s;
+	char name[48];
+	VIEW_VALUE(val);
+
+	if (!(s->place & PLACE_TIER) || !t || !config_tier_grace_s(t))
+		return true;
+	snprintf(name, sizeof(name), "destroyed_%" PRIu32 "_%" PRIu32, fs, t->id);
+	if (!view_get(&e->keys.view, KEY_SYSTEM(name), &val) && val.len == sizeof(began)) {
+		memcpy(began, val.p, sizeof(began));
+	} else {
+		put_le64(began, now_s);
+		s->has_failed |= key_overlay_set(&e->keys, KEY_SYSTEM(name), began, sizeof(began)) <
+				 0;
+	}
+	end_s = get_le64(began) + config_tier_grace_s(t) + 1;
+	if (now_s >= end_s)
+		return true;
+	s->has_kept = true;
+	s->due_ms = MIN(s->due_ms, volume_now_ms(v) + (end_s - now_s) * 1000);
+	return false;
+}
+
 /* 1: the place may have more; 0: it has not; -errno. */
 static int take_names(struct volume *v, struct sweep *s)
 {
@@ -89,7 +136,8 @@ static int take_names(struct volume *v, struct sweep *s)
 			continue;
 		if (fs == v->fs)
 			r = check_object(v, &e, o);
-		else if (v->fs == JUNCTION_ROOT_FS && config_fs_was_destroyed(v->svc->config, fs))
+		else if (v->fs == JUNCTION_ROOT_FS && config_fs_was_destroyed(v->svc->config, fs) &&
+			 is_grace_over(v, &e, fs))
 			r = wire_put_bytes(&s->names, name, sizeof(struct object_name));
 		else
 			skip_to(s, fs + 1);
@@ -136,6 +184,8 @@ void sweep_tick(struct volume *v)
 
 	if (!s->due_ms)
 		s->due_ms = now + FIRST_MS;
+	if (s->has_kept && s->grace_sum != sum_graces(v->svc->config))
+		s->due_ms = now;
 	if (s->place ? !!s->call.call : now < s->due_ms && nr_destroyed == s->nr_destroyed)
 		return;
 	/* Lost metadata may have named these objects, and a better replica or backup may turn up.
@@ -148,7 +198,8 @@ void sweep_tick(struct volume *v)
 	}
 	s->due_ms = now + DAY_MS;
 	s->nr_destroyed = nr_destroyed;
-	s->has_failed = false;
+	s->grace_sum = sum_graces(v->svc->config);
+	s->has_failed = s->has_kept = false;
 	leave_place(v, s);
 }
 

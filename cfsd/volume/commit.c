@@ -77,6 +77,7 @@ static int make_record(struct volume *v, struct txn *txn)
 	read_wait_note(&v->serving->read_wait, txn, rec.pos.lsn);
 	if (volume_apply(v, &rec) < 0)
 		return -EREMCHG;
+	object_service_note_garbage(&v->serving->objects, &txn->meta);
 	if (!block)
 		wire_writer_init(&txn->extents);
 	volume_post(v, (struct repl_event){ .type = REPL_EV_MADE, .pos = rec.pos });

@@ -3,6 +3,11 @@
 
 #include <sys/param.h>
 
+#include "common/array.h"
+#include "fs/objects/catalog.h"
+
+enum { NEW_GARBAGE_MAX = 65536 };
+
 static void spoil_moves(struct object_service *s, uint64_t ino, uint64_t off, uint64_t end)
 {
 	const uint64_t chunk = object_sizes()->chunk;
@@ -39,4 +44,18 @@ void object_service_note_change(struct object_service *s, const struct txn *txn,
 		if (s->is_spreading)
 			queue_chunks(s, &e, now_ms);
 	}
+}
+
+void object_service_note_garbage(struct object_service *s, const struct batch *meta)
+{
+	struct new_garbage *g = &s->new_garbage;
+	struct catalog_entry entry;
+	struct batch_item it;
+
+	g->is_complete &= s->usage.has_garbage[1];
+	for (size_t at = 0; g->is_complete && batch_next(meta->buf, meta->len, &at, &it) > 0;)
+		if (*(const char *)it.key == META_GARBAGE && it.val &&
+		    !catalog_decode(it.val, it.vlen, &entry) && !(entry.object.place & PLACE_TIER))
+			g->is_complete = g->nr < NEW_GARBAGE_MAX &&
+					 !ARRAY_ADD(g->objects, g->nr, entry.object);
 }

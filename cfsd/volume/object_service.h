@@ -109,6 +109,18 @@ struct object_service {
 	uint64_t cuts_lsn;
 	struct collector
 		collectors[2]; /* as `has_garbage`, so that a tier's outage holds up no volume */
+	/* New garbage on data volumes. A pass would also read all that waits in the tiers. */
+	struct new_garbage {
+		struct wire_object *objects;
+		size_t nr;
+		bool is_complete; /* The volumes have no other garbage, but what a running pass
+				     finds. */
+	} new_garbage;
+	struct tier_garbage {
+		uint64_t usage_ms; /* The rest is as of this `usage.ms`. */
+		uint64_t grace_s; /* the shortest of the tiers with garbage; UINT64_MAX: none may go
+				   */
+	} tier_garbage;
 
 	struct relocation {
 		struct key_pass pass;
@@ -123,6 +135,8 @@ struct object_service {
 		uint64_t nr_destroyed; /* filesystems, at the start of the last sweep */
 		uint32_t place; /* 0: none runs */
 		bool is_listing, has_failed;
+		bool has_kept; /* objects in a tier, because of its settings, */
+		uint64_t grace_sum; /* which were these at its start */
 		struct object_name after;
 		struct wire_writer names;
 		struct job_call call;
@@ -132,5 +146,7 @@ struct object_service {
 /* Before TXN is translated: queues the chunks that it writes, and spoils the moves that it
  * overtakes. */
 void object_service_note_change(struct object_service *s, const struct txn *txn, uint64_t now_ms);
+/* META has been applied. */
+void object_service_note_garbage(struct object_service *s, const struct batch *meta);
 
 #endif

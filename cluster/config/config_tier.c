@@ -117,7 +117,7 @@ const char *config_tier_fault(const struct config_tier *t)
 
 /* ---- bytes ---- */
 
-void config_tier_encode(struct wire_writer *w, const struct config_tier *t)
+static void put_tier(struct wire_writer *w, const struct config_tier *t)
 {
 	const struct tier_access *a = &t->access;
 	const char *texts[] = { t->name,   t->bucket, t->prefix, a->endpoint,
@@ -133,6 +133,28 @@ void config_tier_encode(struct wire_writer *w, const struct config_tier *t)
 	wire_put_u32(w, &t->cold_after_s);
 	wire_put_u64(w, &t->removal);
 	wire_put_u64(w, &t->generation);
+}
+
+static void put_grace(struct wire_writer *w, const struct config_tier *t)
+{
+	wire_put_u8(w, &(uint8_t){ t->has_grace });
+	if (t->has_grace)
+		wire_put_u32(w, &t->grace_s);
+}
+
+static int get_grace(struct wire_reader *r, struct config_tier *t)
+{
+	return get_flag(r, &t->has_grace) || (t->has_grace && wire_get_u32(r, &t->grace_s)) ?
+		       -EBADMSG :
+		       0;
+}
+
+/* Without a grace time of its own, a tier has the bytes of level 9. */
+void config_tier_encode(struct wire_writer *w, const struct config_tier *t)
+{
+	put_tier(w, t);
+	if (t->has_grace)
+		put_grace(w, t);
 }
 
 static int get_tier(struct wire_reader *r, struct config_tier *ret_tier)
@@ -163,7 +185,8 @@ int config_tier_decode(const struct wire_blob *bytes, struct config_tier *ret_ti
 	struct wire_reader r = wire_reader_of(bytes);
 	struct config_tier t;
 
-	if (get_tier(&r, &t) < 0 || r.p != r.end)
+	if (get_tier(&r, &t) < 0 || (r.p != r.end && (get_grace(&r, &t) < 0 || !t.has_grace)) ||
+	    r.p != r.end)
 		return -EBADMSG;
 	*ret_tier = t;
 	return 0;
@@ -173,8 +196,11 @@ void config_tiers_put(struct wire_writer *w, const struct config *c)
 {
 	wire_put_u32(w, &c->last_tier_id);
 	wire_put_u32(w, &(uint32_t){ (uint32_t)c->nr_tiers });
-	for (size_t i = 0; i < c->nr_tiers; i++)
-		config_tier_encode(w, &c->tiers[i]);
+	for (size_t i = 0; i < c->nr_tiers; i++) {
+		put_tier(w, &c->tiers[i]);
+		if (c->level >= CONFIG_GRACE_LEVEL)
+			put_grace(w, &c->tiers[i]);
+	}
 	for (size_t i = 0; c->last_tier_id && i < c->nr_fs; i++) {
 		wire_put_u32(w, &c->fs[i].tier);
 		wire_put_u32(w, &c->fs[i].cold_after_s);
@@ -194,7 +220,8 @@ int config_tiers_get(struct wire_reader *r, struct config *c)
 	while (nr--) {
 		const uint32_t previous = t.id;
 
-		if (get_tier(r, &t) < 0 || t.id <= previous || t.id > c->last_tier_id)
+		if (get_tier(r, &t) < 0 || t.id <= previous || t.id > c->last_tier_id ||
+		    (c->level >= CONFIG_GRACE_LEVEL && get_grace(r, &t) < 0))
 			return -EBADMSG;
 		if (ARRAY_ADD(c->tiers, c->nr_tiers, t))
 			return -ENOMEM;
@@ -235,13 +262,20 @@ void config_tiers_recover(struct config *c)
 		c->tiers[i].is_read_only = true;
 }
 
+static bool decode_at_level(const struct config *c, const struct wire_blob *bytes,
+			    struct config_tier *t)
+{
+	return !config_tier_decode(bytes, t) && (!t->has_grace || c->level >= CONFIG_GRACE_LEVEL);
+}
+
 int apply_tier_add(struct config *c, const struct cmd_tier_add *cmd)
 {
+	const bool had_default = config_tier_default(c);
 	struct config_tier t;
 
 	if (c->level < CONFIG_TIER_LEVEL)
 		return -EOPNOTSUPP;
-	if (config_tier_decode(&cmd->tier, &t) < 0 || t.removal)
+	if (!decode_at_level(c, &cmd->tier, &t) || t.removal)
 		return -EINVAL;
 	for (size_t i = 0; i < c->nr_tiers; i++)
 		if (c->tiers[i].folder == t.folder)
@@ -251,10 +285,12 @@ int apply_tier_add(struct config *c, const struct cmd_tier_add *cmd)
 	if (c->nr_tiers == CONFIG_TIERS_MAX || c->last_tier_id == INT32_MAX)
 		return -EMLINK;
 	t.id = c->last_tier_id + 1;
-	t.is_default &= !config_tier_default(c);
+	t.is_default &= !had_default || c->level >= CONFIG_GRACE_LEVEL;
 	if (ARRAY_ADD(c->tiers, c->nr_tiers, t))
 		return -ENOMEM;
-	for (size_t i = 0; t.is_default && i < c->nr_fs; i++)
+	for (size_t i = 0; t.is_default && i + 1 < c->nr_tiers; i++)
+		c->tiers[i].is_default = false;
+	for (size_t i = 0; t.is_default && !had_default && i < c->nr_fs; i++)
 		config_tier_inherit(c, &c->fs[i]);
 	return (int)++c->last_tier_id;
 }
@@ -265,7 +301,7 @@ int apply_tier_set(struct config *c, const struct cmd_tier_set *cmd)
 
 	if (c->level < CONFIG_TIER_LEVEL)
 		return -EOPNOTSUPP;
-	if (config_tier_decode(&cmd->tier, &wanted) < 0)
+	if (!decode_at_level(c, &cmd->tier, &wanted))
 		return -EINVAL;
 	t = BY_ID_FIND(c->tiers, c->nr_tiers, wanted.id);
 	if (!t)
@@ -277,6 +313,9 @@ int apply_tier_set(struct config *c, const struct cmd_tier_set *cmd)
 	t->is_default = wanted.is_default;
 	t->is_read_only = wanted.is_read_only;
 	t->access = wanted.access;
+	t->has_grace |= wanted.has_grace;
+	if (wanted.has_grace)
+		t->grace_s = wanted.grace_s;
 	t->generation = MAX(t->generation, wanted.generation);
 	t->cold_after_s = cmd->cold_after_s ?: t->cold_after_s;
 	for (size_t i = 0; cmd->cold_after_s && i < c->nr_fs; i++)

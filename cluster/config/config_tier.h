@@ -9,6 +9,7 @@
 #include "cluster/config/config.h"
 
 enum { CONFIG_TIER_LEVEL = 9, CONFIG_TIERS_MAX = 16, TIER_KEY_LEN = 32, TIER_FOLDER_MAX = 320 };
+enum { CONFIG_GRACE_LEVEL = 10, TIER_DEFAULT_GRACE_S = 7 * 86400 };
 
 /* How the bucket is reached. This part can change. */
 struct tier_access {
@@ -28,10 +29,12 @@ struct config_tier {
 	struct tier_access access;
 	bool is_default; /* New filesystems get it, */
 	uint32_t cold_after_s; /* with this time. */
-	bool is_read_only; /* since cfs recover: the original cluster may still need the objects */
+	bool is_read_only; /* since a recovery or restore: the original may need the objects */
 	uint64_t removal; /* It is being emptied, and this names the attempt. 0: it is not. */
 	/* Only rises. The label in the bucket has a higher one only if another cluster wrote it. */
 	uint64_t generation;
+	bool has_grace; /* from CONFIG_GRACE_LEVEL on */
+	uint32_t grace_s;
 };
 
 const struct config_tier *config_tier_by_id(const struct config *c, uint32_t id);
@@ -42,6 +45,12 @@ const struct config_tier *config_tier_default(const struct config *c);
 const char *config_tier_folder(const struct config_tier *t, char buf[TIER_FOLDER_MAX]);
 /* What is wrong with T, in words that quote nothing of it; NULL: nothing. */
 const char *config_tier_fault(const struct config_tier *t);
+
+/* For so long an object stays in the bucket after the cluster has stopped needing it. */
+static inline uint32_t config_tier_grace_s(const struct config_tier *t)
+{
+	return t->has_grace ? t->grace_s : TIER_DEFAULT_GRACE_S;
+}
 
 /* Only a filesystem with files of its own can have a tier. */
 static inline bool config_fs_takes_tier(const struct config_fs *fs)

@@ -108,9 +108,21 @@ int catalog_add_garbage(struct key_overlay *keys, const struct wire_object *o)
 	return r < 0 ? r : catalog_count(keys, o->place, 0, o->size);
 }
 
+int catalog_date_garbage(struct key_overlay *keys, const struct wire_object *o, uint64_t now_s)
+{
+	return save_as(keys, KEY_GARBAGE(o),
+		       &(struct catalog_entry){ .object = *o, .used_s = now_s });
+}
+
 int catalog_forget_garbage(struct key_overlay *keys, const struct wire_object *o)
 {
-	int r = key_overlay_set(keys, KEY_GARBAGE(o), NULL, 0);
+	struct catalog_entry entry;
+	VIEW_VALUE(old);
+	int r = view_get(&keys->view, KEY_GARBAGE(o), &old);
 
-	return r < 0 ? r : catalog_count(keys, o->place, 0, -(int64_t)o->size);
+	if (r == -ENOENT)
+		return 0;
+	r = r ?: catalog_decode(old.p, old.len, &entry);
+	r = r ?: key_overlay_set(keys, KEY_GARBAGE(o), NULL, 0);
+	return r ?: catalog_count(keys, entry.object.place, 0, -(int64_t)entry.object.size);
 }

@@ -13,7 +13,9 @@
 struct catalog_entry {
 	struct wire_object object;
 	uint64_t referenced; /* the sum of the lengths of the rows that name it */
-	uint64_t used_s; /* about when it was last read, in seconds since 1970 */
+	/* In seconds since 1970: about when it was last read. For garbage: when its grace time
+	 * began, or 0. */
+	uint64_t used_s;
 };
 
 /* The value of a key `o` or `g`. 0 or -EBADMSG. */
@@ -28,7 +30,9 @@ int catalog_add(struct key_overlay *keys, const struct catalog_entry *entry);
 int catalog_remove(struct key_overlay *keys, const struct wire_object *o);
 /* For an object that has no entry. */
 int catalog_add_garbage(struct key_overlay *keys, const struct wire_object *o);
-/* O has been deleted at its place. */
+/* The grace time of the garbage O begins. */
+int catalog_date_garbage(struct key_overlay *keys, const struct wire_object *o, uint64_t now_s);
+/* O has been deleted at its place. A second call changes nothing. */
 int catalog_forget_garbage(struct key_overlay *keys, const struct wire_object *o);
 /* Adds to the usage of PLACE. The functions above do that themselves. */
 int catalog_count(struct key_overlay *keys, uint32_t place, int64_t bytes, int64_t garbage);

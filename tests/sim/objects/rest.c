@@ -2,6 +2,7 @@
 /* At rest, the places have exactly the objects that rows name, and no job has left anything. */
 #include <string.h>
 
+#include "cluster/config/config_tier.h"
 #include "fs/inode/inode.h"
 #include "tests/sim/objects/objects.h"
 #include "tests/sim/os/console.h"
@@ -83,6 +84,21 @@ static void survey(struct run *r)
 					      replica_of(r, fs, i));
 }
 
+/* A restore may have made the tier read-only, and a wrong clock can stretch its grace time. */
+static void release_tier(struct run *r)
+{
+	struct config_tier t = r->config->tiers[0];
+	struct wire_writer w = { 0 };
+
+	if (!t.is_read_only && !t.grace_s)
+		return;
+	t.is_read_only = false;
+	t.grace_s = 0;
+	config_tier_encode(&w, &t);
+	console_order(r, CMD_tier_set, &(struct cmd_tier_set){ wire_blob_of(&w) });
+	wire_writer_release(&w);
+}
+
 /* Twice in a row, so that no store is in the middle of a record. */
 void objects_come_to_rest(struct run *r)
 {
@@ -100,6 +116,8 @@ void objects_come_to_rest(struct run *r)
 		if (left && w->now > until)
 			sim_fail(&r->sim, "all is calm, and %s is left", left);
 		if (left && !(nr_looks % SWEEP_LOOKS)) {
+			if (r->config->nr_tiers)
+				release_tier(r);
 			/* The status was judged before, and a sweep waits for this. */
 			status_acknowledge_loss(r);
 			settings_sweep_now(r);

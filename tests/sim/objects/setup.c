@@ -45,9 +45,14 @@ static void add_volume(struct config *c, uint32_t after, uint8_t copies)
 /* tier.c ignores all of it but the id. */
 static void add_tier(struct config *c)
 {
-	static const struct config_tier tier = { SIM_TIER, "cold", "bucket",
-						 .access = { "http://tier.invalid", "none",
-							     .key_id = "none", .secret = "none" } };
+	static const struct config_tier tier = {
+		SIM_TIER,
+		"cold",
+		"bucket",
+		.access = { "http://tier.invalid", "none", .key_id = "none", .secret = "none" },
+		.has_grace = true,
+		.grace_s = 1
+	};
 	int r = ARRAY_ADD(c->tiers, c->nr_tiers, tier);
 
 	assert(!r);

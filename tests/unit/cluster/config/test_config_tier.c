@@ -112,3 +112,38 @@ Test(config_tier, a_recovery_keeps_the_secrets_and_stops_writes)
 	cr_assert_arr_eq(recovered->tiers[0].key, t.key, sizeof(t.key));
 	cr_assert_str_eq(recovered->tiers[0].access.secret, t.access.secret);
 }
+
+Test(config_tier, at_level_10_one_command_adds_the_new_default)
+{
+	c->level = CONFIG_GRACE_LEVEL;
+	cr_assert_eq(APPLY(fs_set_tier, 1, 0), 0);
+	cr_assert_eq(add("other", 2), 2);
+	cr_assert(!c->tiers[0].is_default && c->tiers[1].is_default);
+	cr_assert_eq(c->fs[0].tier, 0);
+}
+
+static int set_grace(bool has_grace, uint32_t grace_s)
+{
+	struct config_tier t = c->tiers[0];
+	struct wire_writer w = { 0 };
+	int r;
+
+	t.has_grace = has_grace;
+	t.grace_s = grace_s;
+	config_tier_encode(&w, &t);
+	r = APPLY(tier_set, wire_blob_of(&w));
+	wire_writer_release(&w);
+	return r;
+}
+
+Test(config_tier, the_grace_time_can_change_from_level_10_on)
+{
+	cr_assert_eq(set_grace(true, 60), -EINVAL);
+	cr_assert_eq(APPLY(level_raise, CONFIG_GRACE_LEVEL), 0);
+	cr_assert_eq(config_tier_grace_s(c->tiers), 7 * 86400);
+	cr_assert_eq(set_grace(true, 60), 0);
+	cr_assert_eq(set_grace(false, 0), 0);
+	cr_assert_eq(config_tier_grace_s(c->tiers), 60);
+	cr_assert_eq(set_grace(true, 0), 0);
+	cr_assert_eq(config_tier_grace_s(c->tiers), 0);
+}

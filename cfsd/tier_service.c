@@ -16,6 +16,8 @@
 #include "wire/rpc/rpc.h"
 
 enum { LOOK_MS = 1000, TEST_MS = 60000, RETEST_MS = 5000, LOG_AGAIN_MS = 600000 };
+/* Between two labels, if their old versions cannot be deleted. Services limit a key's versions. */
+enum { RARE_LABEL_MS = 6 * 3600000 };
 
 /* ---- watching ---- */
 
@@ -89,11 +91,13 @@ static void post_failure(void *ctx, uint32_t tier, const char *problem)
 
 /* ---- the label (docs/design/spreading.md) ---- */
 
+/* Without a lease, the configuration may be that of a backup. */
 static bool keeps_label(const struct tier_service *s, const struct config_tier *t)
 {
 	const struct config_fs *root = config_fs_by_id(s->cfsd->config, JUNCTION_ROOT_FS);
 
-	return t && !t->is_read_only && root && root->server == s->cfsd->id.id;
+	return t && !t->is_read_only && root &&
+	       cluster_lease_valid(s->cfsd->cluster, root->id, root->epoch);
 }
 
 /* Until the next test puts the new generation into the label, all nodes can learn it. */
@@ -147,6 +151,8 @@ static void tested(void *ctx, int status, const struct msg_tier_task_rep *result
 	w->due_ms = uv_now(&w->service->cfsd->loop) + TEST_MS;
 	if (!status)
 		note(w->service, w->tier, result->problem);
+	if (!status && result->has_more)
+		w->advance_ms = uv_now(&w->service->cfsd->loop) + RARE_LABEL_MS;
 	if (!status && !*result->problem)
 		advance(w);
 }

@@ -8,12 +8,13 @@
 #include "cfsd/tier/seal.h"
 #include "fs/objects/object.h"
 
-enum { S3_PROBLEM_MAX = 256, S3_BODY_MAX = OBJECT_SIZE_MAX + SEAL_OVERHEAD };
+enum { S3_PROBLEM_MAX = 256, S3_VERSION_MAX = 1025, S3_BODY_MAX = OBJECT_SIZE_MAX + SEAL_OVERHEAD };
 
 struct s3_outcome {
 	int status;
 	struct wire_blob result;
 	char problem[S3_PROBLEM_MAX]; /* with its remedy; "" unless the tier is at fault */
+	const char *version; /* the id that the service gave with the object; may be NULL */
 };
 
 struct s3_call {
@@ -23,12 +24,15 @@ struct s3_call {
 	char folder[TIER_FOLDER_MAX];
 	struct wire_writer body, names;
 	bool is_sealed;
-	bool awaits_label; /* A put or a deletion first checks that the folder is this cluster's. */
+	/* The label is read before a put or a deletion, and before an object counts as lost. */
+	bool awaits_label;
+	int suspected_loss; /* -ENOENT or -EIO, if the last get of the object gave that */
 	struct wire_blob undeleted; /* in `names`, for a service that deletes only one at a time */
 	char token[S3_TEXT_MAX];
-	bool is_unsorted;
+	bool is_unsorted, lists_all; /* Keys in no order make the listing read the whole folder. */
 
 	struct wire_writer received; /* the reply's body, which the caller fills in */
+	char version[S3_VERSION_MAX]; /* the same for its header x-amz-version-id */
 	struct s3_outcome outcome; /* if the call ended now */
 };
 

@@ -31,6 +31,8 @@ static void on_start(void *ctx, const char *name, const char **attributes)
 		p->reply.kind = S3_LISTING;
 	else if (!strcmp(name, "DeleteResult"))
 		p->reply.kind = S3_DELETION;
+	else if (!strcmp(name, "VersioningConfiguration"))
+		p->reply.kind = S3_VERSIONING;
 }
 
 static void on_text(void *ctx, const char *text, int len)
@@ -78,6 +80,8 @@ static void on_end(void *ctx, const char *name)
 		take_code(&p->reply, p->text);
 	else if (!strcmp(name, "IsTruncated"))
 		p->reply.is_truncated = !strcasecmp(p->text, "true");
+	else if (!strcmp(name, "Status"))
+		p->reply.is_versioned = !strcmp(p->text, "Enabled");
 	else if (!strcmp(name, "NextContinuationToken"))
 		memcpy(p->reply.token, p->text, sizeof(p->text));
 	else if (!strcmp(name, "Key") && p->reply.kind == S3_LISTING)
@@ -119,6 +123,8 @@ struct s3_error s3_reply_judge(long http_status, const char *code)
 		{ "InvalidObjectState",
 		  { -ENOMEDIUM, false, "restore the objects that the bucket has archived" } },
 		{ "QuotaExceeded", { -ENOSPC, false, "raise the bucket's quota" } },
+		{ "XMinioAdminBucketQuotaExceeded",
+		  { -ENOSPC, false, "raise the bucket's quota" } },
 		{ "RequestTimeout", { -ETIMEDOUT, true, CHECK_SERVICE } },
 		{ "BadDigest", { -EREMOTEIO, true, CHECK_SERVICE } },
 		{ "IncompleteBody", { -EREMOTEIO, true, CHECK_SERVICE } },
@@ -135,6 +141,8 @@ struct s3_error s3_reply_judge(long http_status, const char *code)
 					  "allow the credentials to put, get, list and delete" };
 	if (http_status == 507)
 		return (struct s3_error){ -ENOSPC, false, "give the service more space" };
+	if (http_status == 200)
+		return (struct s3_error){ -EPROTO, false, "check the service and the endpoint" };
 	if (http_status == 408 || http_status == 429 || (http_status >= 500 && http_status != 501))
 		return (struct s3_error){ -EREMOTEIO, true, CHECK_SERVICE };
 	return (struct s3_error){ -EPROTO, false, CHECK_ADDRESS };

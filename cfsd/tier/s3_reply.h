@@ -9,9 +9,9 @@ enum { S3_TEXT_MAX = 2048 };
 
 /* An error's message is left out, because it may quote credentials. */
 struct s3_reply {
-	enum { S3_UNREADABLE, S3_ERROR, S3_LISTING, S3_DELETION } kind;
+	enum { S3_UNREADABLE, S3_ERROR, S3_LISTING, S3_DELETION, S3_VERSIONING } kind;
 	char code[64]; /* of the error, or of a key that was not deleted; or "" */
-	bool is_truncated;
+	bool is_truncated, is_versioned;
 	char token[S3_TEXT_MAX]; /* continues a listing */
 };
 

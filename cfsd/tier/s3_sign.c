@@ -11,7 +11,6 @@
 #include "common/bytes.h"
 
 #define ALGORITHM "AWS4-HMAC-SHA256"
-#define SIGNED_HEADERS "host;x-amz-content-sha256;x-amz-date"
 
 enum { HASH_LEN = 32, HEX_SIZE = 2 * HASH_LEN + 1 };
 
@@ -19,6 +18,7 @@ struct parts {
 	char host[328], path[S3_KEY_MAX + 72];
 	char day[9], stamp[17], scope[96];
 	char body_hash[HEX_SIZE], signature[HEX_SIZE];
+	char headers[1024], header_names[128]; /* in their canonical forms */
 };
 
 int s3_query_add(struct s3_request *rq, const char *name, const char *value)
@@ -60,10 +60,8 @@ static bool compute_signature(const struct tier_access *a, const struct s3_reque
 	int key_len = snprintf(key, sizeof(key), "AWS4%s", a->secret);
 	uint8_t mac[HASH_LEN];
 
-	snprintf(text, sizeof(text),
-		 "%s\n%s\n%s\nhost:%s\nx-amz-content-sha256:%s\nx-amz-date:%s\n\n%s\n%s",
-		 rq->method, p->path, rq->query, p->host, p->body_hash, p->stamp, SIGNED_HEADERS,
-		 p->body_hash);
+	snprintf(text, sizeof(text), "%s\n%s\n%s\n%s\n%s\n%s", rq->method, p->path, rq->query,
+		 p->headers, p->header_names, p->body_hash);
 	if (!hash_to_hex(text, strlen(text), hex))
 		return false;
 	snprintf(text, sizeof(text), ALGORITHM "\n%s\n%s\n%s", p->stamp, p->scope, hex);
@@ -78,19 +76,29 @@ static bool compute_signature(const struct tier_access *a, const struct s3_reque
 	return true;
 }
 
-#define ADD_HEADER(s, ...) \
-	snprintf((s)->headers[(s)->nr_headers++], sizeof((s)->headers[0]), __VA_ARGS__)
+/* Call it in the order of the names, which are in lower case. */
+static void add_signed_header(struct s3_signed *s, struct parts *p, const char *name,
+			      const char *value)
+{
+	const size_t at = strlen(p->headers), names_at = strlen(p->header_names);
+
+	snprintf(s->headers[s->nr_headers++], sizeof(s->headers[0]), "%s: %s", name, value);
+	snprintf(p->headers + at, sizeof(p->headers) - at, "%s:%s\n", name, value);
+	snprintf(p->header_names + names_at, sizeof(p->header_names) - names_at, "%s%s",
+		 names_at ? ";" : "", name);
+}
 
 /* DeleteObjects requires the MD5, and so does a put into a bucket with Object Lock. */
-static void describe_body(const struct s3_request *rq, struct s3_signed *s)
+static void describe_body(const struct s3_request *rq, struct s3_signed *s, struct parts *p)
 {
 	uint8_t md5[16], base64[25];
 
-	ADD_HEADER(s, "Content-Type: application/%s", *rq->key ? "octet-stream" : "xml");
 	if (EVP_Q_digest(NULL, "MD5", "-fips", rq->body.p, rq->body.len, md5, NULL)) {
 		EVP_EncodeBlock(base64, md5, sizeof(md5));
-		ADD_HEADER(s, "Content-MD5: %s", base64);
+		add_signed_header(s, p, "content-md5", (const char *)base64);
 	}
+	add_signed_header(s, p, "content-type",
+			  *rq->key ? "application/octet-stream" : "application/xml");
 }
 
 int s3_sign(const struct config_tier *t, const struct s3_request *rq, time_t now,
@@ -100,7 +108,7 @@ int s3_sign(const struct config_tier *t, const struct s3_request *rq, time_t now
 	const bool is_tls = !strncmp(a->endpoint, "https", 5);
 	const char *host = a->endpoint + strlen(is_tls ? "https://" : "http://");
 	struct s3_signed *s = ret_signed;
-	struct parts p;
+	struct parts p = { 0 };
 	struct tm tm;
 
 	if (a->is_virtual_host) {
@@ -115,18 +123,21 @@ int s3_sign(const struct config_tier *t, const struct s3_request *rq, time_t now
 	strftime(p.day, sizeof(p.day), "%Y%m%d", &tm);
 	strftime(p.stamp, sizeof(p.stamp), "%Y%m%dT%H%M%SZ", &tm);
 	snprintf(p.scope, sizeof(p.scope), "%s/%s/s3/aws4_request", p.day, a->region);
-	if (!hash_to_hex(rq->body.p, rq->body.len, p.body_hash) || !compute_signature(a, rq, &p))
+	if (!hash_to_hex(rq->body.p, rq->body.len, p.body_hash))
+		return -ENOMEM;
+	s->nr_headers = 1;
+	if (rq->body.len)
+		describe_body(rq, s, &p);
+	add_signed_header(s, &p, "host", p.host);
+	add_signed_header(s, &p, "x-amz-content-sha256", p.body_hash);
+	add_signed_header(s, &p, "x-amz-date", p.stamp);
+	if (!compute_signature(a, rq, &p))
 		return -ENOMEM;
 
 	snprintf(s->url, sizeof(s->url), "%s://%s%s%s%s", is_tls ? "https" : "http", p.host, p.path,
 		 *rq->query ? "?" : "", rq->query);
-	s->nr_headers = 0;
-	ADD_HEADER(s, "Authorization: %s Credential=%s/%s, SignedHeaders=%s, Signature=%s",
-		   ALGORITHM, a->key_id, p.scope, SIGNED_HEADERS, p.signature);
-	ADD_HEADER(s, "Host: %s", p.host);
-	ADD_HEADER(s, "x-amz-content-sha256: %s", p.body_hash);
-	ADD_HEADER(s, "x-amz-date: %s", p.stamp);
-	if (rq->body.len)
-		describe_body(rq, s);
+	snprintf(s->headers[0], sizeof(s->headers[0]),
+		 "Authorization: %s Credential=%s/%s, SignedHeaders=%s, Signature=%s", ALGORITHM,
+		 a->key_id, p.scope, p.header_names, p.signature);
 	return 0;
 }

@@ -17,10 +17,15 @@ struct s3_thread;
 struct s3_transfer {
 	struct s3_call call;
 	struct s3_transfer *prev, *next;
-	CURL *easy; /* NULL: it waits for due_ms */
+	struct s3_peer *peer;
+	CURL *easy; /* NULL: it waits for its turn */
 	struct curl_slist *headers;
-	uint64_t began_ms, due_ms;
+	uint64_t began_ms, tried_ms; /* the call, and its latest try */
+	uint64_t queued_ms; /* since when it waits for the back-off; 0: a try is under way */
 	unsigned nr_failures;
+	time_t signed_s, date_s; /* the times of the request and the reply; 0: unknown */
+	char retry_after[64];
+	bool has_corrected_clock;
 };
 
 /* ENDED is signalled when there are transfers to take. 0 or -errno. */

@@ -2,12 +2,25 @@
 #include "cfsd/tier/tier_task.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/bytes.h"
 
-enum step { END, PUT_LABEL, GET_LABEL, PUT_TEST, GET_TEST, LIST_TEST, DELETE_TEST, LIST, DELETE };
+enum step {
+	END,
+	PUT_LABEL,
+	GET_LABEL,
+	PUT_TEST,
+	GET_TEST,
+	LIST_TEST,
+	DELETE_TEST,
+	LIST,
+	DELETE,
+	GET_VERSIONING,
+	DELETE_OLD_LABEL
+};
 
 static const enum step plans[NR_TIER_TASKS][6] = {
 	[TIER_TRY] = { PUT_TEST, GET_TEST, LIST_TEST, DELETE_TEST },
@@ -15,8 +28,9 @@ static const enum step plans[NR_TIER_TASKS][6] = {
 	[TIER_FIND] = { GET_LABEL },
 	[TIER_VERIFY] = { GET_LABEL, PUT_TEST, GET_TEST, LIST_TEST, DELETE_TEST },
 	[TIER_PURGE] = { LIST, DELETE },
-	[TIER_RENEW] = { GET_LABEL, PUT_LABEL },
+	[TIER_RENEW] = { GET_LABEL, PUT_LABEL, GET_VERSIONING, DELETE_OLD_LABEL },
 	[TIER_LIST] = { LIST },
+	[TIER_VERSIONING] = { GET_VERSIONING },
 };
 
 struct task {
@@ -26,6 +40,7 @@ struct task {
 	struct object_name test;
 	const enum step *step;
 	uint8_t label[sizeof(uint64_t)];
+	char old_version[S3_VERSION_MAX]; /* of the label */
 };
 
 static void end(struct task *t, int status, struct msg_tier_task_rep result)
@@ -51,6 +66,10 @@ static void start_step(struct task *t, struct wire_blob previous)
 		[DELETE_TEST] = { OBJECT_DELETE, .data = test },
 		[LIST] = { OBJECT_LIST, .name = t->order.after },
 		[DELETE] = { OBJECT_DELETE, .data = previous },
+		[GET_VERSIONING] = { OBJECT_GET_VERSIONING },
+		[DELETE_OLD_LABEL] = { OBJECT_DELETE_VERSION, .name = label,
+				       .data = { t->old_version,
+						 (uint32_t)strlen(t->old_version) } },
 	};
 	const int r = s3_client_call(t->client, &t->tier, &requests[*t->step], step_ended, t);
 
@@ -64,12 +83,20 @@ static const char *problem_of(const struct task *t, const struct s3_outcome *o)
 	const bool is_unlisted = *t->step == LIST_TEST && !o->status &&
 				 (!o->result.len || strcmp(o->result.p, t->test.text) != 0);
 
-	if (is_lost && *t->step == GET_LABEL)
-		return "the bucket lacks the tier's label: check the endpoint, and that nothing "
-		       "else deletes objects";
 	if (is_lost || is_unlisted)
 		return "the service does not give back what it has stored: check the endpoint";
 	return o->problem;
+}
+
+/*
+ * Do the further steps have nothing to do? Some services name versions without keeping any, and
+ * would delete the current label. So the bucket must also say that it is versioned.
+ */
+static bool is_finished(const struct task *t, enum step last, const struct s3_outcome *o)
+{
+	if (last == PUT_LABEL)
+		return !*t->old_version || !o->version || !strcmp(o->version, t->old_version);
+	return *t->step == END || ((last == LIST || last == GET_VERSIONING) && !o->result.len);
 }
 
 static void step_ended(void *ctx, const struct s3_outcome *outcome)
@@ -78,12 +105,15 @@ static void step_ended(void *ctx, const struct s3_outcome *outcome)
 	const char *problem = problem_of(t, outcome);
 	const enum step last = *t->step++;
 
-	if (*problem || outcome->status)
+	if (last == GET_LABEL && outcome->version)
+		snprintf(t->old_version, sizeof(t->old_version), "%s", outcome->version);
+	/* The credentials need not allow these two. */
+	if (*problem && (last == GET_VERSIONING || last == DELETE_OLD_LABEL))
+		end(t, 0, (struct msg_tier_task_rep){ "", t->order.task == TIER_RENEW });
+	else if (*problem || outcome->status)
 		end(t, *problem ? 0 : outcome->status, (struct msg_tier_task_rep){ problem });
-	else if (last == LIST && (*t->step == END || !outcome->result.len))
-		end(t, 0, (struct msg_tier_task_rep){ "", .names = outcome->result });
-	else if (*t->step == END)
-		end(t, 0, (struct msg_tier_task_rep){ "", last == DELETE });
+	else if (is_finished(t, last, outcome))
+		end(t, 0, (struct msg_tier_task_rep){ "", last == DELETE, outcome->result });
 	else
 		start_step(t, outcome->result);
 }

@@ -61,8 +61,7 @@ static int call(void *tiers, const struct config *c, const struct object_request
 	r = s3_client_call(o->client, t, rq, ended, caller);
 	if (r < 0)
 		free(caller);
-	/* Its garbage is left behind, as that of a tier that is gone. */
-	return r == -EROFS && t->removal ? -ENXIO : r;
+	return r;
 }
 
 void tiers_init(struct tiers *tiers, tier_failed failed, void *ctx)

@@ -67,12 +67,16 @@ static struct reader_reply find(struct export_tiers *x, const struct config *c,
 				const struct config_tier *t, const struct wire_object *o, void *buf)
 {
 	struct reader_reply reply = { -ENOENT };
+	struct reader_request rq = { *t };
 
+	/* A wrong guess is no loss, so it needs no look at the label. */
+	rq.tier.generation = 0;
 	for (size_t i = 0; i < c->nr_fs; i++, x->fs = (x->fs + 1) % c->nr_fs) {
 		const struct config_fs *fs = &c->fs[x->fs];
 
+		rq.name = object_name(fs->id, o);
 		if (config_fs_takes_tier(fs))
-			reply = ask(x, &(struct reader_request){ *t, object_name(fs->id, o) }, buf);
+			reply = ask(x, &rq, buf);
 		if (reply.status != -ENOENT)
 			break;
 	}

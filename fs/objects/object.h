@@ -59,6 +59,10 @@ struct object_request {
 				*/
 		OBJECT_LIST, /* lists the next names behind `name`, in byte order; none at the end
 			      */
+		/* Only for the tasks of cfsd/tier: */
+		OBJECT_GET_VERSIONING, /* gives some bytes if the bucket keeps old versions */
+		OBJECT_DELETE_VERSION, /* `data` is the id of a version of `name` */
+		NR_OBJECT_VERBS
 	} verb;
 	uint32_t place;
 	struct object_name name;

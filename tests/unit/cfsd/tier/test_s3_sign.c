@@ -33,7 +33,9 @@ Test(s3_sign, escapes_a_query_and_describes_a_body)
 	s3_query_add(&rq, "a", "x/+= ~\xe9");
 	cr_assert_eq(s3_sign(&t, &rq, 0, &s), 0);
 	cr_assert_str_eq(s.url, "https://s3.invalid/examplebucket?a=x%2F%2B%3D%20~%E9");
-	cr_assert_str_eq(s.headers[s.nr_headers - 1], "Content-MD5: kAFQmDzST7DWlj99KOF/cg==");
+	cr_assert_str_eq(s.headers[1], "content-md5: kAFQmDzST7DWlj99KOF/cg==");
+	cr_assert(strstr(s.headers[0],
+			 "=content-md5;content-type;host;x-amz-content-sha256;x-amz-date,"));
 }
 
 Test(seal, notices_each_change_and_another_name_or_key)

@@ -6,7 +6,8 @@
 #include <microhttpd.h>
 #include <stdio.h>
 
-#include "cfsd/tier/s3_call.h"
+#include "cfsd/tier/s3_backoff.h"
+#include "cfsd/tier/tier_task.h"
 #include "cfsd/tier/tiers.h"
 #include "common/bytes.h"
 #include "tests/lib/tier_sample.h"
@@ -25,11 +26,12 @@ enum { END, HANG_UP, REQUESTS_MAX = 8 };
 static const struct reply {
 	unsigned status;
 	const char *body; /* NULL: what was uploaded last */
+	const char *header, *value;
 } *script;
 
 static struct MHD_Daemon *server;
 static struct {
-	char method[8], uri[512];
+	char method[8], uri[512], date[17];
 } requests[REQUESTS_MAX];
 static size_t nr_requests;
 static struct wire_writer uploaded, result;
@@ -66,12 +68,16 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *conn, const 
 		return MHD_YES;
 	}
 	snprintf(requests[nr_requests++].method, sizeof(requests->method), "%s", method);
+	snprintf(requests[nr_requests - 1].date, sizeof(requests->date), "%s",
+		 MHD_lookup_connection_value(conn, MHD_HEADER_KIND, "x-amz-date"));
 	if (script++->status == HANG_UP)
 		return MHD_NO;
 	response = MHD_create_response_from_buffer(r->body ? strlen(r->body) : uploaded.len,
 						   r->body ? (void *)r->body : uploaded.buf,
 						   MHD_RESPMEM_MUST_COPY);
 	MHD_add_response_header(response, "Location", "/elsewhere");
+	if (r->header)
+		MHD_add_response_header(response, r->header, r->value);
 	MHD_queue_response(conn, r->status, response);
 	MHD_destroy_response(response);
 	return MHD_YES;
@@ -129,6 +135,14 @@ static int begin(struct object_request rq, int *status)
 	rq.place = PLACE_TIER | 1;
 	*status = 1;
 	return tiers.ops.call(opened, &c, &rq, done, status);
+}
+
+/* Other credentials end the back-off. */
+static void forget_failures(void)
+{
+	static unsigned nr;
+
+	snprintf(tier.access.secret, sizeof(tier.access.secret), "secret%u", ++nr);
 }
 
 static int call(struct object_request rq)
@@ -198,6 +212,7 @@ Test(tiers, only_no_such_key_means_absent)
 		SCRIPT(cases[i].reply);
 		cr_assert_eq(call(get), cases[i].status, "%s", cases[i].reply.body);
 		cr_assert(strstr(problem, cases[i].remedy), "%s", problem);
+		forget_failures();
 	}
 	SCRIPT({ 500, "" }, { 502, "" }, { 400, ERROR(RequestTimeout) }, { 503, "" });
 	cr_assert_eq(call(get), -EREMOTEIO);
@@ -205,7 +220,7 @@ Test(tiers, only_no_such_key_means_absent)
 
 Test(tiers, a_web_page_is_no_success)
 {
-	const struct object_request all[] = { put, list, deletion };
+	const struct object_request all[] = { put, get, list, deletion };
 
 	for (size_t i = 0; i < ARRAY_LEN(all); i++) {
 		SCRIPT({ 200, "<html>Back soon</html>" });
@@ -228,10 +243,19 @@ Test(tiers, a_listing_skips_empty_pages_and_foreign_keys)
 	cr_assert_eq(result.len, 0);
 }
 
-Test(tiers, a_listing_that_is_unsorted_or_endless_fails)
+Test(tiers, an_unsorted_listing_is_read_whole_and_sorted)
 {
-	SCRIPT({ 200, PAGE(KEY(FOLDER NAME(2)) KEY(FOLDER NAME(1))) });
-	cr_assert_eq(call(list), -EPROTO);
+	SCRIPT({ 200, PAGE(KEY(FOLDER NAME(2)) KEY(FOLDER NAME(0)) MORE("a")) },
+	       { 200, PAGE(KEY(FOLDER NAME(2)) KEY(FOLDER NAME(0)) MORE("a")) },
+	       { 200, PAGE(KEY(FOLDER NAME(1))) });
+	cr_assert_eq(call(list), 0);
+	cr_assert_null(strstr(requests[1].uri, "start-after"));
+	cr_assert_eq(result.len, sizeof(two_names));
+	cr_assert_arr_eq(result.buf, two_names, sizeof(two_names));
+}
+
+Test(tiers, an_endless_listing_fails)
+{
 	SCRIPT({ 200, PAGE(MORE("a")) }, { 200, PAGE(MORE("a")) });
 	cr_assert_eq(call(list), -EPROTO);
 }
@@ -255,8 +279,6 @@ Test(tiers, some_calls_are_not_sent)
 	tier.is_read_only = true;
 	cr_assert_eq(call(put), -EROFS);
 	cr_assert_eq(call(deletion), -EROFS);
-	tier.removal = 1;
-	cr_assert_eq(call(deletion), -ENXIO);
 	tier.id = 2;
 	cr_assert_eq(call(get), -ENXIO);
 }
@@ -285,4 +307,128 @@ Test(tiers, calls_to_a_silent_server_are_limited_and_cancelled)
 	opened = NULL;
 	while (nr--)
 		cr_assert_eq(statuses[nr], -ECANCELED);
+}
+
+/* ---- the label ---- */
+
+#define ABSENT 404, ERROR(NoSuchKey)
+#define LABEL 200, NULL
+#define VERSION_ID(id) "x-amz-version-id", id
+#define VERSIONING(text) 200, "<VersioningConfiguration>" text "</VersioningConfiguration>"
+
+static void put_label(void)
+{
+	static const uint8_t generation[8] = { [7] = 1 };
+
+	tier.generation = 1;
+	SCRIPT({ 200, "" });
+	cr_assert_eq(call((struct object_request){ OBJECT_PUT, .name = s3_label_name(),
+						   .data = { generation, 8 } }),
+		     0);
+}
+
+Test(tiers, an_object_is_lost_only_while_the_label_can_be_read)
+{
+	put_label();
+	SCRIPT({ ABSENT });
+	cr_assert_eq(call(put), -ENODEV);
+	tier.is_read_only = true;
+	SCRIPT({ ABSENT }, { LABEL }, { ABSENT });
+	cr_assert_eq(call(get), -ENOENT);
+	SCRIPT({ 200, "junk" }, { LABEL }, { 200, "junk" });
+	cr_assert_eq(call(get), -EIO);
+	SCRIPT({ ABSENT }, { ABSENT });
+	cr_assert_eq(call(get), -ENODEV);
+	SCRIPT({ 200, "Back soon" }, { 200, "Back soon" }, { 200, "" },
+	       { 200, "<p>Back soon</p>\n" });
+	cr_assert_eq(call(get), -EPROTO);
+	cr_assert_str_not_empty(problem);
+}
+
+static void renewed(void *has_stayed, int status, const struct msg_tier_task_rep *rep)
+{
+	cr_assert_eq(status, 0);
+	cr_assert_str_empty(rep->problem);
+	*(int *)has_stayed = rep->has_more;
+}
+
+/* Returns whether the old version has stayed. */
+static int renew_label(void)
+{
+	struct s3_client *client;
+	int has_stayed = -1;
+
+	nr_requests = 0;
+	cr_assert_eq(s3_client_new(&loop, &client), 0);
+	tier_task_start(client, &(struct tier_order){ TIER_RENEW, &tier, 1, renewed, &has_stayed });
+	while (has_stayed < 0) {
+		MHD_run_wait(server, 5);
+		uv_run(&loop, UV_RUN_NOWAIT);
+	}
+	s3_client_free(client);
+	cr_assert_eq(script->status, END, "too few requests");
+	return has_stayed;
+}
+
+Test(tiers, the_old_label_is_deleted_only_in_a_versioned_bucket)
+{
+	put_label();
+	SCRIPT({ LABEL }, { 200, "" });
+	cr_assert_not(renew_label());
+	SCRIPT({ LABEL, VERSION_ID("a") }, { 200, "", VERSION_ID("b") }, { VERSIONING("") });
+	cr_assert_not(renew_label());
+	SCRIPT({ LABEL, VERSION_ID("a") }, { 200, "", VERSION_ID("b") },
+	       { VERSIONING("<Status>Enabled</Status>") }, { 204, "" });
+	cr_assert_not(renew_label());
+	cr_assert_str_eq(requests[3].method, "DELETE");
+	cr_assert_str_eq(strchr(requests[3].uri, '?'), "?versionId=a");
+	SCRIPT({ LABEL, VERSION_ID("a") }, { 200, "", VERSION_ID("b") },
+	       { 403, ERROR(AccessDenied) });
+	cr_assert(renew_label());
+}
+
+/* ---- time ---- */
+
+Test(tiers, requests_carry_the_time_of_the_service)
+{
+	SCRIPT({ 403, ERROR(RequestTimeTooSkewed), "Date", "Fri, 24 May 2013 12:00:00 GMT" },
+	       { 200, "" });
+	cr_assert_eq(call(put), 0);
+	SCRIPT({ 200 });
+	cr_assert_eq(call(get), 0);
+	cr_assert_arr_eq(requests[0].date, "20130524T12", 11);
+}
+
+Test(tiers, pauses_outlast_a_call_and_follow_retry_after)
+{
+	uint64_t began = uv_hrtime();
+
+	for (int i = 0; i < 4; i++) {
+		SCRIPT({ 403, ERROR(AccessDenied) });
+		cr_assert_eq(call(get), -EACCES);
+	}
+	cr_assert_geq(uv_hrtime() - began, 690000000);
+	began = uv_hrtime();
+	SCRIPT({ 503, ERROR(SlowDown), "Retry-After", "1" }, { 200, "" });
+	cr_assert_eq(call(put), 0);
+	cr_assert_geq(uv_hrtime() - began, 990000000);
+}
+
+Test(tiers, a_long_outage_gets_few_requests)
+{
+	struct s3_backoff b = { 0 };
+	unsigned nr = 0;
+
+	for (int i = 0; i < 100; i++)
+		s3_backoff_failed(&b, 1, 2, 0, 0);
+	cr_assert_eq(b.nr_failures, 1);
+	for (uint64_t now; (now = s3_backoff_due_ms(&b)) < 3600000; nr++) {
+		s3_backoff_started(&b, now);
+		cr_assert_gt(s3_backoff_due_ms(&b), now, "a second request may start at once");
+		s3_backoff_failed(&b, now, now, 0, nr * 977);
+		cr_assert_leq(s3_backoff_due_ms(&b), now + S3_PAUSE_MAX_MS);
+	}
+	cr_assert_lt(nr, 730);
+	s3_backoff_succeeded(&b);
+	cr_assert_leq(s3_backoff_due_ms(&b), 3600000);
 }

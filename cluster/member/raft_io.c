@@ -11,6 +11,7 @@
 #include <sys/random.h>
 #include <utlist.h>
 
+#include "cluster/config/config_tier.h"
 #include "cluster/config/tree_shape.h"
 #include "cluster/member/internal.h"
 #include "cluster/identity/origin.h"
@@ -280,6 +281,53 @@ static void claim_log(void *arg)
 	origin_claim(dir);
 }
 
+/* Until all tiers are read-only, another start must find the directory restored again. */
+static void claim_log_if_protected(void *ctx, int status, uint32_t result)
+{
+	struct cluster *cl = ctx;
+
+	(void)result;
+	for (size_t i = 0; i < cl->applied->nr_tiers; i++)
+		if (!cl->applied->tiers[i].is_read_only)
+			return;
+	if (!status)
+		worker_do(cl->worker, claim_log, cl);
+}
+
+/*
+ * A restored node leads only if no voter has a newer log. The cluster then continues from a backup, and the original
+ * may still need the objects in the tiers. These commands precede those that let restored replicas be served.
+ */
+static void protect_tiers(struct cluster *cl)
+{
+	claim_log_if_protected(cl, 0, 0);
+	for (size_t i = 0; i < cl->applied->nr_tiers; i++) {
+		struct config_tier t = cl->applied->tiers[i];
+		struct wire_writer tier = { 0 }, cmd = { 0 };
+
+		if (t.is_read_only)
+			continue;
+		log_warn("cluster", "the cluster continues from a restored directory, so the tier %s becomes read-only. "
+			 "If the original cluster is gone for good, run cfs tier set %s --claim", t.name, t.name);
+		t.is_read_only = true;
+		config_tier_encode(&tier, &t);
+		if (tier.err || config_cmd_encode(&cmd, CMD_tier_set, &(struct cmd_tier_set){ wire_blob_of(&tier) }) < 0)
+			abort(); /* out of memory: the tier would stay writable */
+		propose_as_leader(cl, cmd.buf, cmd.len, claim_log_if_protected, cl);
+		wire_writer_release(&tier);
+		wire_writer_release(&cmd);
+	}
+}
+
+static void end_restore(struct cluster *cl)
+{
+	cl->log_restored = false;
+	if (raft_core_is_leader(cl->core))
+		protect_tiers(cl);
+	else
+		cl->log_restored = worker_do(cl->worker, claim_log, cl) < 0;
+}
+
 static void consume(struct cluster *cl, struct raft_actions *acts)
 {
 	bool want_state = false;
@@ -298,7 +346,7 @@ static void consume(struct cluster *cl, struct raft_actions *acts)
 	if (--cl->raft_depth)
 		return;
 	if (cl->log_restored && !raft_core_is_restored(cl->core))
-		cl->log_restored = worker_do(cl->worker, claim_log, cl) < 0;
+		end_restore(cl);
 	rearm(cl);
 	propose_complete(cl);
 }

@@ -28,10 +28,19 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	return 0;
 }
 
-static int report(struct import_result result)
+static int report(struct import_result result, bool is_dry_run)
 {
-	char count[UNITS_LEN], bytes[UNITS_LEN];
+	char count[UNITS_LEN], bytes[UNITS_LEN], newer[UNITS_LEN];
 
+	fflush(stdout);
+	if (result.nr_replaced || is_dry_run)
+		print_error("cfs import: existing files that %s replaced: %s; newer than the "
+			    "archive's: %s\n",
+			    is_dry_run ? "would be" : "were",
+			    units_count(result.nr_replaced, count),
+			    units_count(result.nr_newer, newer));
+	if (is_dry_run)
+		return result.nr_failures ? 1 : 0;
 	print_error("cfs import: restored %s files with %s\n",
 		    units_count(result.nr_entries, count), units_size(result.nr_bytes, bytes));
 	if (result.nr_failures)
@@ -44,9 +53,15 @@ static int report(struct import_result result)
 int cmd_import(int argc, char **argv)
 {
 	_cleanup_close_ int top = -1;
+	bool is_dry_run = false;
+	const struct cli_option options[] = {
+		{ "dry-run", 'n', NULL, 0, "only name the files that would be replaced",
+		  .flag = &is_dry_run },
+		{ 0 },
+	};
 	char *dir = NULL;
 
-	cli_parse(argc, argv, NULL, parse,
+	cli_parse(argc, argv, options, parse,
 		  "Restores an archive of cfs export or of GNU tar into DIRECTORY, with all "
 		  "attributes.\vDIRECTORY must exist, and gets the attributes of the archive's top "
 		  "directory. Files of the same names are replaced.",
@@ -66,5 +81,5 @@ int cmd_import(int argc, char **argv)
 			    errno == ENOENT ? ": create it with cfs fs create or mkdir" : "");
 		return 1;
 	}
-	return report(import_archive(stdin, top));
+	return report(import_archive(stdin, top, is_dry_run), is_dry_run);
 }

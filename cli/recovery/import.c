@@ -30,6 +30,7 @@ struct deferred {
 struct import {
 	struct pax_reader reader;
 	struct import_result result;
+	bool is_dry_run;
 	int top;
 	char *dir_path; /* of the last entry's directory, */
 	int dir; /* which is open */
@@ -116,15 +117,44 @@ static int enter_dir_of(struct import *im, const char *path)
 		return 0;
 	cleanup_close_p(&im->dir);
 	free(im->dir_path);
-	im->dir = open_dir_of(im->top, path, true);
+	im->dir = open_dir_of(im->top, path, !im->is_dry_run);
 	im->dir_path = im->dir < 0 ? NULL : strndup(path, len);
 	return MIN(im->dir, 0);
 }
 
 /* ---- what is there already ---- */
 
+/* OLD gives way to E. The archive is no substitute for a newer file, so that is always named. */
+static void note_replaced(struct import *im, const struct pax_entry *e, const struct stat *old)
+{
+	const bool is_newer = old->st_mtime > e->mtime.tv_sec;
+
+	if (S_ISDIR(old->st_mode))
+		return;
+	im->result.nr_replaced++;
+	im->result.nr_newer += is_newer;
+	if (im->is_dry_run)
+		printf("would replace %s./%s\n", is_newer ? "the newer file " : "",
+		       ESCAPED_PATH(e->path));
+	else if (is_newer)
+		print_error("cfs import: replaced the newer file ./%s\n", ESCAPED_PATH(e->path));
+}
+
+static int preview_entry(struct import *im, const struct pax_entry *e)
+{
+	const int r = enter_dir_of(im, e->path);
+	struct stat st;
+
+	if (r < 0)
+		return r == -ENOENT || r == -ENOTDIR ? 0 : r;
+	if (fstatat(im->dir, name_of(e->path), &st, AT_SYMLINK_NOFOLLOW) < 0)
+		return errno == ENOENT ? 0 : -errno;
+	note_replaced(im, e, &st);
+	return 0;
+}
+
 /* Removes what is in E's way. Returns 1 if it is a directory that can stay, else 0 or -errno. */
-static int make_way(const struct import *im, struct pax_entry *e)
+static int make_way(struct import *im, struct pax_entry *e)
 {
 	const char *name = name_of(e->path);
 	_cleanup_close_ int old = open_name(im->dir, name, 0);
@@ -146,6 +176,8 @@ static int make_way(const struct import *im, struct pax_entry *e)
 		return 1;
 	}
 	r = unlinkat(im->dir, name, S_ISDIR(st.st_mode) ? AT_REMOVEDIR : 0) < 0 ? -errno : 0;
+	if (!r)
+		note_replaced(im, e, &st);
 	/* Its other names stay protected. */
 	if (flags && (r < 0 || st.st_nlink > 1))
 		import_swap_flags(old, (uint32_t)flags);
@@ -328,6 +360,8 @@ static int make_entry(struct import *im, struct pax_entry *e)
 	/* tar writes such a link for a file that it was given twice. */
 	if (e->is_hard_link && !strcmp(e->link, e->path))
 		return 0;
+	if (im->is_dry_run)
+		return preview_entry(im, e);
 	r = enter_dir_of(im, e->path);
 	if (!r && (e->is_hard_link || !S_ISDIR(e->mode)))
 		return make_or_replace(im, e);
@@ -417,7 +451,7 @@ static bool read_padding(struct import *im, FILE *archive)
 	return is_padding;
 }
 
-struct import_result import_archive(FILE *archive, int top)
+struct import_result import_archive(FILE *archive, int top, bool is_dry_run)
 {
 	_cleanup_free_ struct import *im = calloc(1, sizeof(*im));
 	int r;
@@ -427,6 +461,7 @@ struct import_result import_archive(FILE *archive, int top)
 		return (struct import_result){ .nr_failures = 1 };
 	}
 	im->reader.f = archive;
+	im->is_dry_run = is_dry_run;
 	im->top = top;
 	im->dir = -1;
 	do {

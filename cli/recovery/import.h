@@ -3,15 +3,19 @@
 #ifndef CFS_CLI_IMPORT_H
 #define CFS_CLI_IMPORT_H
 
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 
 struct import_result {
 	uint64_t nr_entries, nr_bytes;
+	uint64_t nr_replaced,
+		nr_newer; /* existing files, and those of them newer than their entries */
 	uint64_t nr_failures; /* each is reported on stderr */
 };
 
-/* TOP is the open directory where the archive's top directory belongs. */
-struct import_result import_archive(FILE *archive, int top);
+/* TOP is the open directory where the archive's top directory belongs. A dry run changes nothing,
+ * and names the files that would be replaced. */
+struct import_result import_archive(FILE *archive, int top, bool is_dry_run);
 
 #endif

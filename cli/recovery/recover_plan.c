@@ -5,8 +5,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/lib/units.h"
 #include "cli/recovery/lost_files.h"
 #include "cluster/config/config_recover.h"
+#include "cluster/config/config_tier.h"
 #include "cluster/identity/recovery.h"
 #include "common/escape.h"
 
@@ -42,6 +44,8 @@ static void print_absent(const struct recover_plan *plan, const struct config_fs
 			 enum replica_state state)
 {
 	printf("  %s: absent here. ALL its files are LOST, and it starts empty.\n", fs->name);
+	printf("    Any snapshots of it, held ones too, and its spread or cold data go with "
+	       "them.\n");
 	if (state == REPLICA_INCOMPLETE)
 		printf("    An incomplete replica is kept for cfs export in %s/" RECOVERY_UNUSED
 		       ", or in " RECOVERY_UNUSED "/ on its disk\n",
@@ -156,6 +160,21 @@ static void print_volumes(const struct recover_plan *plan)
 		       plan->node.state_dir);
 }
 
+static void print_tiers(const struct config *c)
+{
+	char time[UNITS_LEN];
+
+	for (size_t i = 0; i < c->nr_tiers; i++) {
+		const struct config_tier *t = &c->tiers[i];
+
+		printf("\nThe tier %s is read-only until you run cfs tier set %s --claim.\n"
+		       "If the old cluster ran on for longer than the grace time of %s, it may "
+		       "have deleted objects\n"
+		       "there. Afterwards, cfs fs lost-files names the files that lack a part.\n",
+		       t->name, t->name, units_time(config_tier_grace_s(t), time));
+	}
+}
+
 /* ---- the whole plan ---- */
 
 static void print_filesystems(const struct recover_plan *plan)
@@ -213,6 +232,7 @@ void recover_plan_print(const struct recover_plan *plan)
 	printf("\nThe filesystems continue from the replicas on %s:\n", id->name);
 	print_filesystems(plan);
 	print_volumes(plan);
+	print_tiers(plan->node.config);
 	if (self->use != NODE_STORES)
 		printf("\n%s is marked as %s, and will store files again.\n", id->name,
 		       node_use_name(self->use));

@@ -6,6 +6,7 @@
 #include "cli/lib/cmd.h"
 #include "cli/lib/quantity.h"
 #include "cli/tier/tier.h"
+#include "common/input.h"
 
 enum {
 	OPT_ENDPOINT = 256,
@@ -13,6 +14,7 @@ enum {
 	OPT_VIRTUAL_HOST,
 	OPT_CREDENTIALS,
 	OPT_COLD_AFTER,
+	OPT_GRACE,
 	OPT_DEFAULT,
 	OPT_NO_DEFAULT,
 	OPT_CLAIM,
@@ -28,7 +30,8 @@ static bool is(const struct tier_args *a, const char *subcommand)
 static void check(const struct tier_args *a, const struct argp_state *state)
 {
 	const bool has_setting = a->endpoint || a->region || a->virtual_host || a->credentials ||
-				 a->cold_after_s || a->is_default || a->no_default || a->claim;
+				 a->cold_after_s || a->has_grace || a->is_default ||
+				 a->no_default || a->claim;
 
 	if (!is(a, "list") && !a->name)
 		argp_error(state, "the tier's name is missing");
@@ -40,12 +43,32 @@ static void check(const struct tier_args *a, const struct argp_state *state)
 		argp_error(state, "give either --default or --no-default");
 }
 
+static int parse_time_or_zero(const char *text, uint64_t *ret_s)
+{
+	return input_time(input_of(text), ret_s);
+}
+
+static void parse_grace(struct tier_args *a, char *arg, struct argp_state *state)
+{
+	char *text = quantity_join(state, arg, parse_time_or_zero, 0);
+	uint64_t seconds = 0;
+
+	if (parse_time_or_zero(text, &seconds) < 0)
+		usage_error(state,
+			    "--grace %s: give a time from 0 to 49710 days, such as 12h or 30d",
+			    text);
+	a->grace_s = (uint32_t)seconds;
+	a->has_grace = true;
+}
+
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
 	struct tier_args *a = state->input;
 
 	if (key == OPT_COLD_AFTER)
 		a->cold_after_s = (uint32_t)quantity_time(state, "--cold-after", arg, 0);
+	else if (key == OPT_GRACE)
+		parse_grace(a, arg, state);
 	else if (key == ARGP_KEY_ARG && !a->subcommand)
 		a->subcommand = arg;
 	else if (key == ARGP_KEY_ARG && !a->name && !is(a, "list"))
@@ -73,13 +96,16 @@ int cmd_tier(int argc, char **argv)
 		  "Has the access key id and the secret key, a line each [add: standard input]",
 		  .text = &a.credentials },
 		{ "cold-after", OPT_COLD_AFTER, "TIME", 0, "Move data unused for so long [30d]" },
+		{ "grace", OPT_GRACE, "TIME", 0,
+		  "Keep unneeded objects for so long, for backups [7d]" },
 		{ "default", OPT_DEFAULT, NULL, 0, "New filesystems use this tier",
 		  .flag = &a.is_default },
 		{ "no-default", OPT_NO_DEFAULT, NULL, 0, "Filesystems get it only by cfs fs set",
 		  .flag = &a.no_default },
-		{ "claim", OPT_CLAIM, NULL, 0, "Write and delete again after cfs recover",
+		{ "claim", OPT_CLAIM, NULL, 0, "Write and delete again after a recovery or restore",
 		  .flag = &a.claim },
 		{ "force", OPT_FORCE, NULL, 0, "Delete nothing in the bucket", .flag = &a.force },
+		{ "yes", 'y', NULL, 0, "Do not ask for confirmation", .flag = &a.yes },
 		{ "no-wait", OPT_NO_WAIT, NULL, 0, "Only begin to empty it", .flag = &a.no_wait },
 		{ "json", 'j', NULL, 0, "As JSON", .flag = &a.json },
 		{ 0 },

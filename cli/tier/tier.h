@@ -13,6 +13,8 @@ struct tier_args {
 	const char *subcommand, *name, *url;
 	const char *endpoint, *region, *credentials;
 	uint32_t cold_after_s; /* 0: not given */
+	uint32_t grace_s;
+	bool has_grace, yes;
 	bool virtual_host, is_default, no_default, claim, force, no_wait, json;
 };
 
@@ -25,6 +27,9 @@ const struct config_tier *tier_find(const char *verb, const struct config *c, co
 bool tier_run_task(const struct cli_node *n, const struct config_tier *t, enum tier_task task);
 bool tier_run_everywhere(const struct cli_node *n, const struct config_tier *t,
 			 enum tier_task task);
+/* These two print nothing, and are false in doubt. */
+bool tier_passes_test(const struct cli_node *n, const struct config_tier *t);
+bool tier_is_versioned(const struct cli_node *n, const struct config_tier *t);
 /* Appends the next names behind AFTER, as OBJECT_LIST gives them. False after saying why. */
 bool tier_list_objects(const struct cli_node *n, const struct config_tier *t, const char *after,
 		       struct wire_writer *names);
@@ -52,6 +57,7 @@ int tier_order_set(const struct cli_node *n, const struct config_tier *t, uint32
 int tier_list(const struct cli_node *n, const struct tier_args *a);
 /* A line that says what becomes of the cold data of FS. */
 void tier_print_effect(const struct config *c, const struct config_fs *fs);
+void tier_print_grace(const struct config_tier *t);
 
 /* ---- tier_remove.c ---- */
 

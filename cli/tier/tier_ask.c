@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "cli/lib/bar.h"
 #include "cli/lib/reach.h"
 #include "cli/lib/spread_stats.h"
 #include "cli/tier/tier.h"
@@ -71,8 +72,19 @@ static void task_failed(void *ctx, size_t node, int err)
 		    k->config->nodes[node].name, strerror(-err));
 }
 
+static void show_purge(size_t nr_rounds)
+{
+	char line[BAR_LINE_MAX];
+
+	format_line(line, sizeof(line), "deleting objects: about %zu are done",
+		    nr_rounds * OBJECT_NAMES_MAX);
+	bar_show_line(line);
+}
+
+enum { ON_ALL_NODES = 1, QUIETLY = 2 };
+
 static bool run(const struct cli_node *n, const struct config_tier *t, struct msg_tier_task_req req,
-		bool is_for_all, struct wire_writer *names)
+		unsigned flags, struct wire_writer *names)
 {
 	struct wire_writer w = { 0 };
 	struct tasking k = { 0 };
@@ -85,7 +97,7 @@ static bool run(const struct cli_node *n, const struct config_tier *t, struct ms
 					 .failed = task_failed,
 					 .unreached = task_failed,
 					 .ctx = &k };
-	size_t first = 0, nr_tries = 0;
+	size_t first = 0, nr_tries = 0, nr_rounds = 0;
 
 	while (first < n->config->nr_nodes && !can_be_asked(n->config, first))
 		first++;
@@ -94,30 +106,54 @@ static bool run(const struct cli_node *n, const struct config_tier *t, struct ms
 	do {
 		if (k.error)
 			uv_sleep(BEHIND_MS);
-		k = (struct tasking){ n->config, is_for_all, first, names };
+		if (k.has_more)
+			show_purge(++nr_rounds);
+		k = (struct tasking){ n->config, flags & ON_ALL_NODES, first, names };
 		cli_ask_round(n, n->config, &round);
 	} while (k.has_more || (k.error == -EAGAIN && ++nr_tries < BEHIND_TRIES));
+	bar_clear();
 	wire_writer_release(&w);
 	if (k.nr_good && !*k.problem)
 		return true;
-	print_error("cfs tier: %s\n", *k.problem ? k.problem : "no node answers: see cfs status");
+	if (!(flags & QUIETLY))
+		print_error("cfs tier: %s\n",
+			    *k.problem ? k.problem : "no node answers: see cfs status");
 	return false;
 }
 
 bool tier_run_task(const struct cli_node *n, const struct config_tier *t, enum tier_task task)
 {
-	return run(n, t, (struct msg_tier_task_req){ (uint8_t)task, .after = "" }, false, NULL);
+	return run(n, t, (struct msg_tier_task_req){ (uint8_t)task, .after = "" }, 0, NULL);
 }
 
 bool tier_run_everywhere(const struct cli_node *n, const struct config_tier *t, enum tier_task task)
 {
-	return run(n, t, (struct msg_tier_task_req){ (uint8_t)task, .after = "" }, true, NULL);
+	return run(n, t, (struct msg_tier_task_req){ (uint8_t)task, .after = "" }, ON_ALL_NODES,
+		   NULL);
+}
+
+bool tier_passes_test(const struct cli_node *n, const struct config_tier *t)
+{
+	return run(n, t, (struct msg_tier_task_req){ TIER_VERIFY, .after = "" },
+		   ON_ALL_NODES | QUIETLY, NULL);
+}
+
+bool tier_is_versioned(const struct cli_node *n, const struct config_tier *t)
+{
+	struct wire_writer answer = { 0 };
+	const bool is_versioned = run(n, t,
+				      (struct msg_tier_task_req){ TIER_VERSIONING, .after = "" },
+				      QUIETLY, &answer) &&
+				  answer.len;
+
+	wire_writer_release(&answer);
+	return is_versioned;
 }
 
 bool tier_list_objects(const struct cli_node *n, const struct config_tier *t, const char *after,
 		       struct wire_writer *names)
 {
-	return run(n, t, (struct msg_tier_task_req){ TIER_LIST, .after = after }, false, names);
+	return run(n, t, (struct msg_tier_task_req){ TIER_LIST, .after = after }, 0, names);
 }
 
 /* ---- usage ---- */

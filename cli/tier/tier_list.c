@@ -27,6 +27,20 @@ void tier_print_effect(const struct config *c, const struct config_fs *fs)
 		       units_time(fs->cold_after_s ?: CONFIG_COLD_AFTER_S, time));
 }
 
+void tier_print_grace(const struct config_tier *t)
+{
+	char time[UNITS_LEN];
+
+	if (config_tier_grace_s(t))
+		printf("%s: unneeded objects stay for a grace time of %s, so backups up to that "
+		       "age remain whole\n",
+		       t->name, units_time(config_tier_grace_s(t), time));
+	else
+		printf("%s: the grace time is 0, so backups of state directories lose the objects "
+		       "that this cluster stops needing\n",
+		       t->name);
+}
+
 static const char *state_of(const struct config_tier *t, bool has_problem)
 {
 	if (t->removal)
@@ -50,13 +64,13 @@ static json_t *describe(const struct config *c, const struct config_tier *t,
 					      json_pack("{so sI}", "name", json_string(fs->name),
 							"cold_after", cold_after));
 	}
-	return json_pack("{ss ss sO? so ss ss sb sI sI sb so}", "name", t->name, "state",
+	return json_pack("{ss ss sO? so ss ss sb sI sI sb so sI}", "name", t->name, "state",
 			 state_of(t, problem), "problem", problem, "url",
 			 json_sprintf("s3://%s/%s", t->bucket, config_tier_folder(t, folder)),
 			 "endpoint", t->access.endpoint, "region", t->access.region, "default",
 			 t->is_default, "bytes", (json_int_t)u->bytes, "garbage",
 			 (json_int_t)u->garbage, "complete", !u->unknown, "filesystems",
-			 filesystems);
+			 filesystems, "grace", (json_int_t)config_tier_grace_s(t));
 }
 
 static void print_table(const json_t *tiers)
@@ -89,6 +103,16 @@ static void print_users(const struct config *c, const struct config_tier *only)
 	}
 }
 
+static void print_garbage(const struct config_tier *t, const struct tier_usage *u)
+{
+	char size[UNITS_LEN];
+
+	tier_print_grace(t);
+	if (u->garbage)
+		printf("%s: %s of unneeded objects are still in the bucket\n", t->name,
+		       units_size(u->garbage, size));
+}
+
 int tier_list(const struct cli_node *n, const struct tier_args *a)
 {
 	const struct config *c = n->config;
@@ -116,6 +140,8 @@ int tier_list(const struct cli_node *n, const struct tier_args *a)
 	} else {
 		print_table(tiers);
 		print_users(c, only);
+		if (only)
+			print_garbage(only, &usages[only - c->tiers]);
 		tiers_print_problems(problems);
 	}
 	if (usages[0].unknown)

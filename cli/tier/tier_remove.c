@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * cfs tier remove. The key goes with the tier, so every filesystem's primary must have seen the
- * removal, and then have neither objects nor garbage there. Garbage goes only when the object's
- * new place is durable.
+ * removal, and then have neither objects nor garbage there. A primary forgets garbage only when
+ * the object's new place is durable. Nothing is deleted in the bucket until the removal is final.
  */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 #include "cli/lib/bar.h"
 #include "cli/lib/units.h"
 #include "cli/status/tiers.h"
 #include "cli/tier/tier.h"
+#include "cli/tier/tier_input.h"
 #include "common/clock.h"
 #include "common/escape.h"
 
@@ -25,7 +27,7 @@ struct progress {
 
 static void show_progress(struct progress *p, const struct tier_usage *u)
 {
-	const char *what = u->bytes ? "bringing objects back" : "deleting objects";
+	const char *what = u->bytes ? "bringing objects back" : "releasing objects";
 	const uint64_t left = u->bytes ?: u->garbage;
 	char size[UNITS_LEN];
 
@@ -56,7 +58,7 @@ static bool explain_stall(const struct cli_node *n, const char *name, const stru
 		print_error("cfs tier: the filesystem %s does not answer: see cfs status\n",
 			    u->unknown->name);
 	else if (*problem)
-		print_error("cfs tier: %s%s\n", problem, u->bytes ? "" : ", or use --force");
+		print_error("cfs tier: %s\n", problem);
 	else if (u->error == EIO || u->error == ENOENT)
 		print_error("cfs tier: objects of %s are damaged or missing: delete the files and "
 			    "snapshots that cannot be read\n",
@@ -109,14 +111,67 @@ static int begin_removal(const struct cli_node *n, struct config_tier *t, bool k
 	return r < 0 || !keeps_objects ? r : tier_order_set(n, t, 0);
 }
 
+/* No file loses data, and emptying the folder is what the command is for. So scripts are not asked.
+ */
+static bool announce(const struct cli_node *n, const struct config_tier *t,
+		     const struct tier_args *a)
+{
+	struct tier_usage usages[CONFIG_TIERS_MAX];
+	const struct tier_usage *u = &usages[t - n->config->tiers];
+	char folder[TIER_FOLDER_MAX], size[UNITS_LEN];
+
+	tier_ask_usages(n, 0, usages);
+	if (u->bytes)
+		printf("%s: %s of data return to the cluster\n", t->name,
+		       units_size(u->bytes, size));
+	if (a->force || t->is_read_only)
+		return true;
+	printf("%s: the removal ends by deleting all objects in s3://%s/%s", t->name, t->bucket,
+	       config_tier_folder(t, folder));
+	if (u->bytes + u->garbage)
+		printf(" (at least %s)", units_size(u->bytes + u->garbage, size));
+	printf("\nEarlier backups of state directories then lack that data. With --force the "
+	       "objects stay.\n");
+	fflush(stdout);
+	return a->yes || a->no_wait || !isatty(STDIN_FILENO) || tier_confirm(t);
+}
+
+/* After the removal the cluster has no credentials for another try. */
+static bool can_purge(const struct cli_node *n, const struct config_tier *t)
+{
+	if (tier_run_task(n, t, TIER_FIND))
+		return true;
+	print_error("cfs tier: %s stays: repeat the command later, or use --force\n", t->name);
+	return false;
+}
+
+/* Returns the exit status. */
+static int purge(const struct cli_node *n, const struct config_tier *t)
+{
+	char folder[TIER_FOLDER_MAX];
+
+	config_tier_folder(t, folder);
+	fflush(stdout);
+	if (t->is_read_only || !tier_run_task(n, t, TIER_PURGE)) {
+		printf("This cluster no longer needs what is left in s3://%s/%s\n", t->bucket,
+		       folder);
+		return !t->is_read_only;
+	}
+	if (tier_is_versioned(n, t))
+		print_error(
+			"cfs tier: the bucket is versioned, and still stores the deleted objects: "
+			"expire the noncurrent versions in s3://%s/%s\n",
+			t->bucket, folder);
+	return 0;
+}
+
 int tier_remove(struct cli_node *n, const struct tier_args *a)
 {
 	const struct config_tier *found = tier_find("tier", n->config, a->name);
-	char folder[TIER_FOLDER_MAX];
 	struct config_tier t;
 	int r;
 
-	if (!found)
+	if (!found || !announce(n, found, a))
 		return 1;
 	t = *found;
 	r = begin_removal(n, &t, a->force);
@@ -125,6 +180,9 @@ int tier_remove(struct cli_node *n, const struct tier_args *a)
 		return 0;
 	}
 	r = r ?: wait_until_empty(n, &t);
+	t.is_read_only |= a->force;
+	if (!r && !t.is_read_only && !can_purge(n, &t))
+		return 1;
 	r = r ?: cli_order(n, CMD_tier_remove, &(struct cmd_tier_remove){ t.id, t.removal });
 	bar_clear();
 	if (r == -EAGAIN)
@@ -134,9 +192,5 @@ int tier_remove(struct cli_node *n, const struct tier_args *a)
 	if (r)
 		return 1;
 	printf("%s is removed\n", t.name);
-	/* Left are the label, and what no sweep has found yet. */
-	if (a->force || t.is_read_only || !tier_run_task(n, &t, TIER_PURGE))
-		printf("This cluster no longer needs what is left in s3://%s/%s\n", t.bucket,
-		       config_tier_folder(&t, folder));
-	return 0;
+	return purge(n, &t);
 }

@@ -54,3 +54,36 @@ s3_traffic() # accept | drop | reject with tcp reset
 	on node3 nft "add table ip s3; add chain ip s3 in { type filter hook input priority 0; };
 		flush chain ip s3 in; add rule ip s3 in tcp dport $S3_PORT $*"
 }
+
+# ---- MinIO on node3, without TLS. It has the bucket "archive", and knows only the first key. ----
+
+MINIO=/var/lib/cfs-deps/minio/bin/minio
+MINIO_URL=http://$S3_HOST:9000
+
+requires_minio()
+{
+	[[ -x $MINIO ]] || skip "needs MinIO, which install-deps installs where micromamba exists"
+	requires_program curl
+}
+
+minio_request() # METHOD PATH [BODY]; a query must be sorted, and have all its = signs
+{
+	on node3 curl -sf -m 20 --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 -u first-id:first-s3cret/+ \
+		-H "x-amz-content-sha256: $(printf %s "${3:-}" | sha256sum | cut -c 1-64)" \
+		-H 'Content-Type: text/plain' -X "$1" --data-raw "${3:-}" "$MINIO_URL/$2"
+}
+minio_start()
+{
+	on node3 sh -ec 'mkdir /tmp/minio; mount -t tmpfs minio /tmp/minio; setsid -f env -i "$@" >/tmp/minio.log 2>&1' - \
+		HOME=/tmp/minio MINIO_ROOT_USER=first-id MINIO_ROOT_PASSWORD=first-s3cret/+ MINIO_UPDATE=off \
+		MINIO_BROWSER=off "$MINIO" server --address "${MINIO_URL#http://}" /tmp/minio/data
+	eventually 30 "MinIO has a bucket" minio_request PUT archive
+}
+minio_add_tier() { s3_keys first | on node1 cfs tier add "$1" s3://archive --endpoint "$MINIO_URL" "${@:2}"; } # NAME OPTION...
+# The names of the objects, without their folders.
+minio_list() { minio_request GET "archive?$1" | tr '<' '\n' | sed -n 's|^Key>.*/||p'; } # list-type=2 | versions=
+minio_file_objects() { minio_list list-type=2 | sed '/^00000000-/d'; }
+
+# An expression of Python over t, which describes the tier "cold".
+tier_says() { on node1 cfs tier show cold --json | python3 -c "import json, sys; t = json.load(sys.stdin); print($1)"; }
+tier_holds() { [[ $(tier_says 't["bytes"] >> 20, t["garbage"] >> 20, t["complete"]') == "$1 $2 True" ]]; } # MIB GARBAGE-MIB

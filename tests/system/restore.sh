@@ -91,6 +91,15 @@ step "ACLs that tar has stored only as text"
 run 'mkdir /cluster/copies/text; cfs import /cluster/copies/text </tmp/acls-as-text.tar'
 must_be "the directory" "$(tree list /cluster/copies/text/team/heir)" "$(tree list /cluster/team/heir)"
 
+step "an import names what it replaces"
+run 'mkdir -p /tmp/over/gone; cd /tmp/over; echo old | tee same edited >gone/f; touch -d yesterday same edited
+	tar -cf ../over.tar --sort=name .; rm -r gone; echo new >edited'
+must_be "the preview" "$(run 'cfs import --dry-run /tmp/over </tmp/over.tar')" \
+	$'would replace the newer file ./edited\nwould replace ./same'
+must_be "what the preview has left" "$(run 'cd /tmp/over; ls -A; cat edited')" $'edited\nsame\nnew'
+said=$(run 'cfs import /tmp/over </tmp/over.tar 2>&1')
+[[ $said == *"replaced the newer file ./edited"*"were replaced: 2"* ]] || fail "it said: $said"
+
 step "bad archives"
 run 'mkdir /tmp/in /tmp/out /tmp/bad; cd /tmp/bad; echo text >f; ln -s /tmp/out link'
 must_fail "ends too early" run "head -c 100000 $backup/home.tar | cfs import /cluster/copies/text"

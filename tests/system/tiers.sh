@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
 # Cold data moves to a real S3 server and back, also through an outage and a recovery.
+# The tier has no grace time here; tier-backups.sh tests that.
 . "$(dirname "$0")/../lib/functions.sh"
 . "$CFS_SRCDIR/tests/lib/s3.sh"
 requires_lab
@@ -13,7 +14,7 @@ tier() { on node1 cfs tier show cold --json | python3 -c "import json, sys; t = 
 holds() { [[ $(tier 't["bytes"] / 2**20, t["garbage"], t["complete"]') == "$1.0 0 True" ]]; } # MIB
 has_state() { [[ $(tier 't["state"]') == "$1" ]]; }
 objects() { s3_keys_in "$folder" | sed -n '/\/0000000[12]-/p'; }
-add() { s3_keys "$1" | on node1 cfs tier add cold "$2" --endpoint "$S3_HOST:$S3_PORT"; } # KEYS URL
+add() { s3_keys "$1" | on node1 cfs tier add cold "$2" --grace 0 --endpoint "$S3_HOST:$S3_PORT"; } # KEYS URL
 use_keys() { s3_keys "$1" | on node2 cfs tier set cold --credentials -; }
 # Direct I/O, since a cache would hide where the data comes from.
 equals_twin() { on node1 bash -o pipefail -c "dd if=/cluster/$1 iflag=direct bs=1M status=none | cmp - /tmp/$1"; }
@@ -150,7 +151,8 @@ has_garbage() { [[ $(tier 't["garbage"] >> 20') == 11 ]]; }
 eventually 60 "the file is back" has_garbage
 sleep 2
 must_be "the bucket's content" "$(objects)" "$before"
-on node1 cfs tier set cold --claim
+must_fail "add --yes" on node1 cfs tier set cold --claim
+on node1 cfs tier set cold --claim --yes
 eventually 60 "the garbage is gone" holds 7
 
 step "the copy of the cluster that has fallen behind deletes nothing"
@@ -209,5 +211,6 @@ on node1 cfs fs set root cold-after=1s tier=cold
 eventually 60 "the data has moved" holds 18
 s3_traffic reject with tcp reset
 on node1 rm /cluster/last /cluster/back
+must_fail "or use --force" on node1 cfs tier remove cold
 on node1 cfs tier remove cold --force
 must_be "the list" "$(on node1 cfs tier list --json)" "[]"

@@ -8,7 +8,9 @@
 . "$(dirname "$0")/../lib/functions.sh"
 . "$CFS_SRCDIR/tests/lib/damage.sh"
 . "$CFS_SRCDIR/tests/lib/releases.sh"
+. "$CFS_SRCDIR/tests/lib/s3.sh"
 . "$CFS_SRCDIR/tests/lib/spreading.sh"
+. "$CFS_SRCDIR/tests/lib/level9.sh"
 requires_lab
 requires_program python3
 requires_program xz
@@ -19,9 +21,20 @@ nodes=(node1 node2 node3)
 all_in_sync()
 {
 	[[ $(says node1 'all(f["server"] and len(f["in_sync"]) == len(f["members"])
-		for f in s["filesystems"])') == True ]]
+		for f in s["filesystems"] + s.get("data_volumes", []))') == True ]]
 }
-matches() { on "$1" "$fixtures/manifest.py" "$2" | diff "$fixture/$2" -; } # NODE files|settings|features
+matches() { on "$1" "$fixtures/manifest.py" "$2" | diff "$fixture/$2" -; } # NODE files|settings|features|storage
+
+restore_disk_and_bucket()
+{
+	local key
+	prepare_level_9
+	on node2 tar -C /run/added --strip-components 1 --xattrs -xJf "$fixture/state.tar.xz" added
+	on node3 tar -C /tmp -xJf "$fixture/state.tar.xz" bucket
+	for key in $(on node3 find /tmp/bucket -type f -printf '%P\n'); do
+		s3_file "$key" -o /dev/null -T "/tmp/bucket/$key"
+	done
+}
 
 start_from_fixture()
 {
@@ -31,6 +44,7 @@ start_from_fixture()
 	# Without these the restart would be refused before it resets the files.
 	CFS_CPU_IGNORE+=,rtm,avx512f,avx512dq,avx512cd,avx512bw,avx512vl
 	lab up 3 --no-start
+	((level < 9)) || restore_disk_and_bucket
 	for node in "${nodes[@]}"; do
 		on "$node" tar -C /var/lib/cfs --strip-components 1 --xattrs -xJf "$fixture/state.tar.xz" "$node"
 	done
@@ -40,6 +54,8 @@ start_from_fixture()
 	done
 	for pid in "${pids[@]}"; do wait "$pid"; done
 	eventually 60 "all replicas are in sync" all_in_sync
+	must_be "the level" "$(says node1 's["level"]')" "$level"
+	((level < 9)) || eventually 30 "the tier has the cold file" tier_holds 1
 }
 
 # Each node serves the root filesystem in turn, so that every replica is read.
@@ -86,20 +102,20 @@ check_quota()
 # Everything up to CRIU's restore works on any machine: the signature, the stored messages, the
 # comparison of the files and their reset. The restore itself must work on a machine like the
 # one that saved the checkpoint.
-check_checkpoint()
+check_checkpoint() # DIRECTORY WORD..., of the cfs command that restarts it
 {
 	local said status=0
-	on node1 sh -c 'echo later >>/cluster/job/log; echo >/cluster/job/go'
-	said=$(on node2 cfs restart --force /cluster/job/checkpoint </dev/null 2>&1) || status=$?
+	on node1 sh -c "echo later >>$1/log; echo >$1/go"
+	said=$(on node2 env -C "$1" cfs "${@:2}" </dev/null 2>&1) || status=$?
 	# 132 is SIGILL: the C library has chosen instructions that this processor lacks.
 	if [[ $status == 132 || ($status != 7 && $said == *"criu: "*) ]] && ! on node2 "$fixtures/machine" | diff "$fixture/machine" -; then
 		step "   it cannot run on this machine, which differs as shown: $said"
-		skip_scene "CRIU's restore of the checkpoint of $release" "needs a machine like the one that saved it"
-		must_be "the file that the restart reset" "$(on node1 cat /cluster/job/log)" before
+		skip_scene "CRIU's restore of $1 in $release" "needs a machine like the one that saved it"
+		[[ $2 != restart ]] || must_be "the file that the restart reset" "$(on node1 cat "$1/log")" before
 		return
 	fi
 	[[ $status == 7 ]] || fail "the restart ended with $status: $said"
-	must_be "what the program wrote" "$(on node1 cat /cluster/job/log)" $'before\nremembered'
+	must_be "what the program wrote" "$(on node1 cat "$1/log")" $'before\nremembered'
 }
 
 check_features()
@@ -115,13 +131,47 @@ check_features()
 	must_be "the counter in the segment" "$(on node2 "$fixtures/counter.py" /cluster/level8/counter.shm)" 4
 }
 
+check_level_9()
+{
+	matches node3 storage || fail "the snapshots or the settings differ from the manifest"
+	has_spread_more_than node1 spread $((4 << 20)) || fail "the data is no longer spread"
+	added_disk_is_used || fail "the added disk has no replica"
+	must_fail "is held" on node1 cfs snapshot remove spread first
+	must_fail "Read-only file system" on node1 touch /cluster/received/new
+	on node1 bash -o pipefail -c 'cfs snapshot send spread second --since first | cfs snapshot receive received'
+	on node3 diff -r /cluster/spread/.snapshots/second /cluster/received
+	on node1 cfs snapshot rollback spread first
+	on node3 diff -r /cluster/received/.snapshots/first /cluster/spread
+	eventually 60 "the declared server runs again" job_has_run server 2
+	job_of_owner restart --wait yearly
+	eventually 30 "the scheduled job has run again" job_has_run yearly 2
+	check_checkpoint /cluster/resume run --resume=saved ./waiter
+	eventually 60 "a scrub is clean" scrub_is_clean node1
+}
+
+# The first pass has fetched the tier's object and used the checkpoint up, so this one starts anew.
+check_level_9_after_raise()
+{
+	start_from_fixture
+	raise_level
+	matches node3 files || fail "the files differ from the manifest"
+	eventually 30 "the settings match the manifest" matches node1 settings
+	check_level_9
+	lab down
+}
+
+raise_level()
+{
+	on node1 cfs upgrade --wait=2m >/dev/null
+	must_be "the level" "$(says node1 's["level"]')" "$newest_level"
+}
+
 # The files have changed since the manifest was written, so they are compared with themselves.
 check_raise()
 {
 	local before
 	before=$(on node1 "$fixtures/manifest.py" files)
-	on node1 cfs upgrade --wait=2m >/dev/null
-	must_be "the level" "$(says node1 's["level"]')" "$newest_level"
+	raise_level
 	on node2 cfs fs move root node2 >/dev/null
 	on node2 "$fixtures/manifest.py" files | diff <(echo "$before") - || fail "the raise has changed files"
 }
@@ -146,14 +196,17 @@ check_spreading()
 }
 
 ! is_short || (($#)) || set -- 7b423747-level8
-(($#)) || set -- 85d9a03 19acdda 7b423747-level7 7b423747-level8
+(($#)) || set -- 85d9a03 19acdda 7b423747-level7 7b423747-level8 c80b7d93-level9
 for release; do
 	fixture=$fixtures/$release
-	step "$release: the nodes start"
-	start_from_fixture
 	level=7
 	[[ $release != *-level* ]] || level=${release#*-level}
-	must_be "the level" "$(says node1 's["level"]')" "$level"
+	if ((level >= 9)) && ! said=$(requires_level_9); then
+		skip_scene "the fixture $release" "${said#skipped: }"
+		continue
+	fi
+	step "$release: the nodes start"
+	start_from_fixture
 	step "$release: the files"
 	check_files
 	if ! is_short; then
@@ -164,11 +217,15 @@ for release; do
 	check_quota
 	if [[ -e $fixture/machine ]]; then
 		step "$release: the checkpoint"
-		check_checkpoint
+		check_checkpoint /cluster/job restart --force /cluster/job/checkpoint
 	fi
 	if [[ -e $fixture/features ]]; then
 		step "$release: the features of level 8"
 		check_features
+	fi
+	if ((level >= 9)); then
+		step "$release: the features of level 9"
+		check_level_9
 	fi
 	step "$release: new files"
 	on node1 sh -c 'echo more >>/cluster/size-0 && mv /cluster/size-0 /cluster/a/new && mkdir /cluster/new'
@@ -178,4 +235,8 @@ for release; do
 	step "$release: spreading"
 	check_spreading
 	lab down
+	if ((level >= 9)); then
+		step "$release: the features of level 9, raised at once"
+		check_level_9_after_raise
+	fi
 done

@@ -299,8 +299,12 @@ use_both_versions() # NAME OLD-NODE NEW-NODE
 }
 
 step "a cluster of $release at level $level, with three filesystems"
-lab up 3 --no-start
-((level < 9)) || prepare_level_9
+if ((level < 9)); then
+	lab up 3 --no-start
+else
+	lab up 3 --no-start --disk 1500m	# smaller than the added disk, which then gets the new replicas
+	prepare_level_9
+fi
 for node in "${nodes[@]}"; do
 	install_programs "$node" "$out/old"
 	lab start "$node" --no-mount

@@ -274,6 +274,7 @@ void space_capacity(struct volume_space *s, const struct config *c, const struct
 {
 	struct filling *volumes = calloc(c->nr_fs, sizeof(*volumes));
 	uint64_t used = 0, sum = 0;
+	size_t replicas = 1; /* A small cluster has fewer than are set. */
 	struct space_disk *d;
 
 	EACH_DISK(s, d)
@@ -292,6 +293,7 @@ void space_capacity(struct volume_space *s, const struct config *c, const struct
 			f->disks[f->nr_disks++] = d;
 			used += d->nr_users++ ? 0 : d->total - MIN(d->total, d->free);
 		}
+		replicas = MAX(replicas, MIN(f->nr_disks, fs->copies));
 		if (!is_protected(volume, fs) || f->nr_disks < volume->nr_in_sync)
 			f->nr_disks = 0;
 	}
@@ -299,5 +301,5 @@ void space_capacity(struct volume_space *s, const struct config *c, const struct
 		sum += fill_once(s, volumes, c->nr_fs);
 	free(volumes);
 	*ret_free = sum;
-	*ret_total = sum + used / MAX(fs->copies, 1);
+	*ret_total = sum + used / replicas;
 }

@@ -119,3 +119,15 @@ Test(space, a_preferred_primary_gives_way_when_its_disks_fill)
 	set_free(5, 200);
 	cr_assert_neq(space_choose_volume(&space, c, &wish, NOW_MS), 5);
 }
+
+Test(space, a_single_node_stores_each_byte_once)
+{
+	const struct config_fs alone = { .copies = 3, .members = { 1 }, .nr_members = 1 };
+	uint64_t total, left;
+
+	c->nr_fs = 1;
+	c->fs[0].nr_members = c->fs[0].nr_in_sync = 1;
+	set_free(1, DISK_MIB - 300);
+	space_capacity(&space, c, &alone, &total, &left);
+	cr_assert_eq((total - left) / MIB, 300);
+}

@@ -13,7 +13,7 @@ enum { NEW_NODE_TOKEN_TTL_S = 3600 };
 
 #define NEW_NODE_LEVEL_HELP \
 	"Start at an older level, with fewer features, so that older versions can join: 7 for " \
-	"0.1.0, 8 for 0.2.0 [the newest]"
+	"0.1.0, 8 for 0.2.0, 9 for 0.3.0 [the newest]"
 
 /* The command line. A string that was not given is NULL, and a number 0. */
 struct new_node {

@@ -33,7 +33,8 @@ static int add_program(json_t *list, const struct config_node *node, const struc
 		return add(list, node, "job", p->pid,
 			   json_sprintf("%s%s uses an old %s (pid %u)",
 					*subject ? "the job of " : "a job", subject, name, p->pid),
-			   "wait for the job to end, or end it");
+			   "wait for the job to end, or end it; restart a declared job with cfs "
+			   "job restart");
 	case OLD_EXPORTER:
 		return add(list, node, "daemon", p->pid,
 			   json_sprintf("an old cfs metrics runs (pid %u)", p->pid), "restart it");

@@ -12,9 +12,12 @@
  *   loss         null, or the losses of synced data that nobody has acknowledged: `number` counts
  *                them, `found` is the date of the first, and `causes` has bits of enum loss_cause
  *   snapshots    missing, or `count`, the date of the `newest`, the enum snapshot_mode `mode`, and
- *                whether a receive or rollback was `interrupted`
+ *                whether a receive or rollback was `interrupted`; `problem`, if it is a text, says
+ * why the schedule cannot take a snapshot
+ *   objects_checked  false while a SCRUB_CHECK_OBJECTS runs, and true afterwards; missing if this
+ *                server has not got one
  *
- * A server of 0.2.0 leaves the last four out.
+ * A server of 0.2.0 leaves the last five out.
  *
  * A report has `started` and `ended` (seconds since 1970; 0 while it runs), `automatic`, the
  * counters of SCRUB_COUNTERS, and `inodes`: the first files with blocks that are wrong or
@@ -30,6 +33,7 @@ enum scrub_action {
 	SCRUB_STOP = 2,
 	SCRUB_SET_INTERVAL = 3, /* value: seconds; 0: never */
 	SCRUB_ACKNOWLEDGE_LOSS = 4, /* value: its number; -ESTALE: there is a later one */
+	SCRUB_CHECK_OBJECTS = 5, /* starts that phase alone; -EINVAL from version 0.3.0 */
 };
 
 /* X(id, bit, name in JSON, text), the widest loss first. The bits are stored. */

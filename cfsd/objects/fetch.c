@@ -2,13 +2,16 @@
 #include "cfsd/objects/fetch.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cfsd/objects/job.h"
+#include "cfsd/volume/commit.h"
 #include "cfsd/volume/data_loss.h"
 #include "common/array.h"
 #include "common/log.h"
 #include "fs/objects/cache.h"
+#include "fs/objects/missing.h"
 
 enum {
 	REQUEST_WAIT_MS = 1000,
@@ -72,6 +75,34 @@ void fetch_note_told(struct volume *v, struct wire_blob parts)
 		note_used(v, &part.object);
 }
 
+/* A read cannot make a record, so the next tick does. A destroyed place is counted as a whole. */
+static void note_missing(struct volume *v, const struct wire_object *o)
+{
+	struct object_service *s = &v->serving->objects;
+
+	if (data_place_is_destroyed(v->svc->config, o->place))
+		return;
+	s->newly_missing = s->newly_missing ?: calloc(1, sizeof(*s->newly_missing));
+	if (s->newly_missing)
+		missing_add(s->newly_missing, o);
+}
+
+void fetch_store_missing(struct volume *v)
+{
+	_cleanup_free_ struct missing_objects *found = TAKE_PTR(v->serving->objects.newly_missing);
+	struct missing_objects all;
+	size_t nr_known;
+
+	if (!found || missing_load(store_view(v->store), &all) < 0)
+		return;
+	nr_known = all.nr;
+	/* Unlisted bytes may include these objects already. */
+	for (size_t i = 0; i < found->nr && all.nr < MISSING_LISTED_MAX; i++)
+		missing_add(&all, &found->listed[i]);
+	if (all.nr > nr_known)
+		commit_txn(v, missing_put(&all, &v->txn.meta));
+}
+
 /* A data volume reports its own damage, and may yet repair it. A newer primary may have deleted O.
  */
 bool fetch_check_loss(struct volume *v, const struct wire_object *o, int status)
@@ -81,7 +112,10 @@ bool fetch_check_loss(struct volume *v, const struct wire_object *o, int status)
 
 	if (status != -ENOENT && status != -ENXIO && (status != -EIO || !is_tier))
 		return false;
-	if (!volume_may_answer(v) || (s->lost_ms && volume_now_ms(v) < s->lost_ms + LOSS_MS))
+	if (!volume_may_answer(v))
+		return true;
+	note_missing(v, o);
+	if (s->lost_ms && volume_now_ms(v) < s->lost_ms + LOSS_MS)
 		return true;
 	s->lost_ms = volume_now_ms(v);
 	log_error("fs",

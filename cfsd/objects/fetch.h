@@ -23,5 +23,7 @@ bool fetch_may_wait(struct request *r);
 bool fetch_check_loss(struct volume *v, const struct wire_object *o, int status);
 /* A mount was told of PARTS, so they are not cold. */
 void fetch_note_told(struct volume *v, struct wire_blob parts);
+/* Adds the objects that fetch_check_loss() has found missing to fs/objects/missing.h. */
+void fetch_store_missing(struct volume *v);
 
 #endif

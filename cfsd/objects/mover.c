@@ -382,7 +382,7 @@ bool mover_holds_back(struct request *r, int status)
 		return false;
 	has_work = s->mover.queue.first || mover_is_busy(s);
 	if (status) {
-		has_work |= s->mover.queue.has_dropped || s->usage.has_garbage[0] ||
+		has_work |= s->mover.queue.has_dropped || s->usage.account.volumes.garbage ||
 			    (has_moved && now < s->mover.moved_ms + 2 * (uint64_t)JOB_RETRY_MS);
 	} else {
 		has_work |= has_moved && store_has_removed(v->store);

@@ -5,6 +5,8 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <sys/param.h>
 #include <sys/random.h>
 
 #include "cfsd/objects/fetch.h"
@@ -21,6 +23,7 @@
 #include "common/log.h"
 #include "fs/objects/catalog.h"
 #include "fs/objects/client.h"
+#include "fs/objects/missing.h"
 
 enum {
 	USAGE_MS = 200,
@@ -53,51 +56,68 @@ void spreading_forget(struct volume *v)
 	garbage_release(s);
 	relocation_release(s);
 	sweep_release(s);
+	free(s->newly_missing);
+	data_account_release(&s->usage.account);
 }
 
 /* A key keeps the next primary from reporting an acknowledged loss again. */
-static void report_destroyed_volume(struct volume *v, const struct wire_place_usage *u)
+static void report_destroyed_place(struct volume *v, const struct data_place *p)
 {
 	char name[32];
 	VIEW_VALUE(val);
 
-	snprintf(name, sizeof(name), "lost_volume_%" PRIu32, u->place);
+	snprintf(name, sizeof(name), "lost_volume_%" PRIu32, p->id);
 	if (view_get(store_view(v->store), KEY_SYSTEM(name), &val) != -ENOENT)
 		return;
-	log_error("fs",
-		  "%s: %" PRIu64 " bytes of its files were on a data volume that is destroyed",
-		  v->name, u->bytes);
+	log_error("fs", "%s: %" PRIu64 " bytes of its files were %s that is destroyed", v->name,
+		  p->sum.bytes, p->id & PLACE_TIER ? "in a tier" : "on a data volume");
 	data_loss_note(v, LOSS_BLOCKS);
 	data_loss_tick(v);
 	if (!v->data_loss.unsaved)
 		commit_txn(v, batch_put_key(&v->txn.meta, KEY_SYSTEM(name), "", 0));
 }
 
-/* Also lists the places in TO, unless that is NULL. */
-static int read_usage(struct volume *v, struct wire_writer *to)
+static int list_usages(const struct fs_view *view, struct wire_writer *to)
+{
+	VIEW_SCAN(scan, view, KEY_KIND(META_PLACE), VIEW_SAME_KIND);
+	struct missing_objects missing;
+	struct wire_place_usage u;
+	int r;
+
+	while (view_next(&scan))
+		if (!catalog_usage_decode(&scan, &u))
+			scan.err = wire_put_place_usage(to, &u);
+	if (scan.err)
+		return scan.err;
+	r = missing_load(view, &missing);
+	u = (struct wire_place_usage){ PLACE_MISSING, missing_bytes(&missing) };
+	return r < 0 || !u.bytes ? r : wire_put_place_usage(to, &u);
+}
+
+/* Brings the account up to date. USAGES is empty, and gets the list that it was made from. */
+static int read_usage(struct volume *v, struct wire_writer *usages)
 {
 	struct object_service *s = &v->serving->objects;
-	VIEW_SCAN(scan, store_view(v->store), KEY_KIND(META_PLACE), VIEW_SAME_KIND);
+	struct data_account *a = &s->usage.account;
 	const uint64_t now = volume_now_ms(v), lsn = store_position(v->store).lsn;
-	struct wire_place_usage u;
+	const int listed = list_usages(store_view(v->store), usages);
+	int r;
 
-	s->usage = (typeof(s->usage)){ .ms = now,
-				       .lsn = lsn,
-				       .version = v->svc->config->version,
-				       .changed_ms = lsn == s->usage.lsn ? s->usage.changed_ms :
-									   now };
-	while (view_next(&scan)) {
-		if (catalog_usage_decode(&scan, &u) < 0)
-			continue;
-		if (u.bytes && !(u.place & PLACE_TIER) &&
-		    config_fs_was_destroyed(v->svc->config, u.place))
-			report_destroyed_volume(v, &u);
-		s->usage.has_objects |= u.bytes > 0;
-		s->usage.has_misplaced |= u.bytes && relocation_is_misplaced(v, u.place);
-		s->usage.has_garbage[!!(u.place & PLACE_TIER)] |= u.garbage > 0;
-		scan.err = to ? wire_put_place_usage(to, &u) : 0;
-	}
-	return scan.err;
+	if (lsn != s->usage.lsn)
+		s->usage.changed_ms = now;
+	if (a->volumes.garbage)
+		s->usage.garbage_ms = now;
+	s->usage.ms = now;
+	s->usage.lsn = lsn;
+	s->usage.version = v->svc->config->version;
+	r = data_account_fill(a, v->svc->config, job_settings(v), wire_blob_of(usages));
+	s->usage.has_misplaced = data_account_leaving(a);
+	s->usage.has_garbage[0] = a->volumes.garbage;
+	s->usage.has_garbage[1] = a->tiers.garbage;
+	for (size_t i = 0; i < a->nr_places; i++)
+		if (a->places[i].kind == DATA_DESTROYED && a->places[i].sum.bytes)
+			report_destroyed_place(v, &a->places[i]);
+	return listed ?: r;
 }
 
 /* A handover waits until no record is made any more. */
@@ -118,9 +138,14 @@ void spreading_tick(struct volume *v)
 	if (!may_work(v))
 		return;
 	s = &v->serving->objects;
+	fetch_store_missing(v);
 	if (now >= s->usage.ms + USAGE_MS && (s->usage.lsn != store_position(v->store).lsn ||
-					      s->usage.version != v->svc->config->version))
-		read_usage(v, NULL);
+					      s->usage.version != v->svc->config->version)) {
+		struct wire_writer usages = { 0 };
+
+		read_usage(v, &usages);
+		wire_writer_release(&usages);
+	}
 	mover_tick(v);
 	if (s->is_spreading)
 		object_client_refresh(v->svc->objects, job_settings(v),
@@ -154,7 +179,7 @@ bool spreading_is_busy(const struct volume *v)
 
 	return mover_is_busy(s) || (next && !next->written_ms) || garbage_is_busy(s) ||
 	       relocation_is_busy(s) || s->write_back.ino || s->write_back.pass.next.len ||
-	       (s->usage.has_objects && !s->is_spreading) || s->sweep.place;
+	       data_account_leaving(&s->usage.account) || s->sweep.place;
 }
 
 void spreading_prepare(struct request *r, struct op_env *env)
@@ -165,8 +190,14 @@ void spreading_prepare(struct request *r, struct op_env *env)
 	v->serving->view.has_maps = v->serving->objects.has_maps;
 	r->fetched.is_for_user = true;
 	fetch_attach(v, &r->fetched, &v->serving->view);
-	if (fs)
-		object_client_capacity(v->svc->objects, fs, &env->spread.total, &env->spread.free);
+	if (!fs)
+		return;
+	object_client_capacity(v->svc->objects, fs, &env->spread.total, &env->spread.free);
+	/* Some of its data may lie on disks that do not answer, or have fewer replicas so far. */
+	if (env->spread.total)
+		env->spread.total =
+			MAX(env->spread.total,
+			    env->spread.free + v->serving->objects.usage.account.volumes.bytes);
 }
 
 void spreading_warn_unreserved(struct request *r)

@@ -172,7 +172,7 @@ static void drop_rows(struct volume *v)
 void write_back_step(struct volume *v)
 {
 	const struct object_service *s = &v->serving->objects;
-	const bool takes_objects = !s->is_spreading && s->usage.has_objects;
+	const bool takes_objects = !s->is_spreading && data_account_leaving(&s->usage.account);
 	const uint64_t lsn = store_position(v->store).lsn;
 	struct write_back *w = state_of(v);
 

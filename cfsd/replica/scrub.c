@@ -13,6 +13,7 @@
 #include "cfsd/core/scrub_vote.h"
 #include "cfsd/repair/census.h"
 #include "cfsd/replica/scrub_files.h"
+#include "cfsd/replica/scrub_objects.h"
 #include "cfsd/replica/scrub_read.h"
 #include "cfsd/replica/scrub_state.h"
 #include "cfsd/replica/sources.h"
@@ -70,6 +71,9 @@ struct scrub {
 	struct scrub_step *step; /* under way, or NULL */
 	struct files_check files[CONFIG_MEMBERS_MAX];
 	size_t nr_files; /* 0: this server has not begun with the files */
+	struct scrub_objects *objects; /* NULL before that phase */
+	struct scrub_objects *objects_alone; /* for SCRUB_CHECK_OBJECTS, while that runs */
+	bool has_checked_alone;
 };
 
 static bool is_running(const struct scrub *sc)
@@ -121,6 +125,7 @@ static void forget_step(struct scrub *sc)
 	sc->nr_damaged = sc->due_us = 0;
 	free(sc->step);
 	sc->step = NULL;
+	scrub_objects_free(TAKE_PTR(sc->objects));
 }
 
 static void begin(struct volume *v, struct scrub *sc, bool is_automatic)
@@ -449,13 +454,8 @@ static bool has_checked_files(const struct scrub *sc)
 static int ask_for_files(struct volume *v, struct scrub *sc)
 {
 	const struct config_fs *fs = repl_config(v->repl);
-	int r;
+	int r = begin_step(v, sc, (struct block_range){ 0 });
 
-	if (has_checked_files(sc)) {
-		finish(v, sc);
-		return 0;
-	}
-	r = begin_step(v, sc, (struct block_range){ 0 });
 	if (r < 0)
 		return r;
 	if (!sc->nr_files)
@@ -472,6 +472,20 @@ static int ask_for_files(struct volume *v, struct scrub *sc)
 			note_files(v, sc->step_id, f->node, r, NULL);
 	}
 	return 0;
+}
+
+/* ---- objects ---- */
+
+static bool check_objects(struct volume *v, struct scrub *sc)
+{
+	if (v->serving->objects.has_maps) {
+		sc->objects = sc->objects ?: scrub_objects_new(v);
+		if (!sc->objects || !scrub_objects_step(sc->objects, &sc->state.running))
+			return false;
+		scrub_objects_free(TAKE_PTR(sc->objects));
+	}
+	finish(v, sc);
+	return true;
 }
 
 /* ---- comparing ---- */
@@ -629,8 +643,15 @@ bool scrub_step(struct volume *v)
 {
 	struct scrub *sc = v->scrub;
 
-	if (!sc || !is_running(sc) || !v->serves || sc->generation != v->generation ||
+	if (!scrub_is_running(v) || !v->serves || sc->generation != v->generation ||
 	    !source_is_trusted(v) || handover_is_under_way(v))
+		return false;
+	if (sc->objects_alone && scrub_objects_step(sc->objects_alone, NULL)) {
+		scrub_objects_free(TAKE_PTR(sc->objects_alone));
+		sc->has_checked_alone = true;
+		return true;
+	}
+	if (!is_running(sc))
 		return false;
 	if (sc->is_save_due)
 		return save(v, sc) == 0;
@@ -644,7 +665,7 @@ bool scrub_step(struct volume *v)
 	if (sc->step || sc->due_us / 1000 > volume_now_ms(v) || awaits_member(v))
 		return false;
 	if (sc->state.ino == SCRUB_INO_FILES)
-		return ask_for_files(v, sc) == 0;
+		return has_checked_files(sc) ? check_objects(v, sc) : ask_for_files(v, sc) == 0;
 	return (sc->state.ino ? ask_for_next_blocks(v, sc) : ask_for_keys(v, sc)) == 0;
 }
 
@@ -670,7 +691,7 @@ void scrub_tick(struct volume *v)
 
 bool scrub_is_running(const struct volume *v)
 {
-	return v->scrub && is_running(v->scrub);
+	return v->scrub && (is_running(v->scrub) || v->scrub->objects_alone);
 }
 
 static int carry_out(struct volume *v, struct scrub *sc, const struct msg_scrub_control_req *m)
@@ -697,11 +718,15 @@ static int carry_out(struct volume *v, struct scrub *sc, const struct msg_scrub_
 		return save(v, sc);
 	case SCRUB_ACKNOWLEDGE_LOSS:
 		return data_loss_acknowledge(v, m->value);
+	case SCRUB_CHECK_OBJECTS:
+		scrub_objects_free(sc->objects_alone);
+		sc->objects_alone = scrub_objects_new(v);
+		return sc->objects_alone ? 0 : -ENOMEM;
 	}
 	return -EINVAL;
 }
 
-static json_t *snapshots_json(const struct snapshot_service *state)
+static json_t *snapshots_json(const struct snapshot_service *state, const char *problem)
 {
 	const struct snapshot_table *t = state->table;
 	const struct snapshot *newest = NULL;
@@ -713,13 +738,13 @@ static json_t *snapshots_json(const struct snapshot_service *state)
 			newest = s;
 		}
 	}
-	return json_pack("{sI sI si sb}", "count", count, "newest",
+	return json_pack("{sI sI si sb ss?}", "count", count, "newest",
 			 (json_int_t)(newest ? newest->time_s : 0), "mode", t->mode, "interrupted",
-			 t->mode == SNAPSHOT_RESTORING && !state->restorer);
+			 t->mode == SNAPSHOT_RESTORING && !state->restorer, "problem", problem);
 }
 
 /* The reply of wire/scrub.h, to be freed; NULL: there is no memory. */
-static char *describe(struct volume *v, const struct scrub *sc)
+static char *describe(struct volume *v, const struct scrub *sc, const char *schedule_problem)
 {
 	json_t *object = scrub_state_json(&sc->state, v->bytes);
 	char *text;
@@ -728,14 +753,17 @@ static char *describe(struct volume *v, const struct scrub *sc)
 	json_object_set_new(object, "unreadable",
 			    json_boolean(store_is_unreadable(v->store) || sc->was_unreadable));
 	json_object_set_new(object, "sync_failed", json_boolean(v->sync_failed));
+	if (sc->objects_alone || sc->has_checked_alone)
+		json_object_set_new(object, "objects_checked", json_boolean(!sc->objects_alone));
 	if (v->serving->snapshots.table)
-		json_object_set_new(object, "snapshots", snapshots_json(&v->serving->snapshots));
+		json_object_set_new(object, "snapshots",
+				    snapshots_json(&v->serving->snapshots, schedule_problem));
 	text = json_dumps(object, JSON_COMPACT);
 	json_decref(object);
 	return text;
 }
 
-void scrub_control(struct request *r)
+void scrub_control(struct request *r, const char *schedule_problem)
 {
 	const struct msg_scrub_control_req *m = r->msg;
 	struct msg_scrub_control_rep *rep = r->rep;
@@ -743,7 +771,7 @@ void scrub_control(struct request *r)
 	int status = !sc ? -ENOMEM : m->value > INT64_MAX ? -EINVAL : carry_out(r->v, sc, m);
 
 	if (!status) {
-		r->text = describe(r->v, sc);
+		r->text = describe(r->v, sc, schedule_problem);
 		status = r->text ? 0 : -ENOMEM;
 	}
 	if (!status)
@@ -759,8 +787,10 @@ void scrub_control(struct request *r)
 
 void scrub_forget(struct volume *v)
 {
-	if (v->scrub)
-		free(v->scrub->step);
+	if (!v->scrub)
+		return;
+	forget_step(v->scrub);
+	scrub_objects_free(v->scrub->objects_alone);
 	free(v->scrub);
 	v->scrub = NULL;
 }

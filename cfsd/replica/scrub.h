@@ -9,8 +9,8 @@
 
 #include "cfsd/volume/request.h"
 
-/* Runs the request scrub_control. */
-void scrub_control(struct request *r);
+/* Runs the request scrub_control. SCHEDULE_PROBLEM is for the reply (wire/scrub.h), or NULL. */
+void scrub_control(struct request *r, const char *schedule_problem);
 void scrub_tick(struct volume *v);
 bool scrub_is_running(const struct volume *v);
 /* Frees what the volume has in memory of its scrubs. */

@@ -41,6 +41,11 @@
 
 enum { FILE_OPS = 2 /* page of messages.def */, LEAVE_LOOK_MS = 20 };
 
+static void run_scrub_control(struct request *r)
+{
+	scrub_control(r, snapshot_schedule_problem(r->v));
+}
+
 /* Each begins with the number of its filesystem. Every other message of the page FILE_OPS is a row of ops.def. */
 static const struct message_kind kinds[] = {
 	{ .type = MSG_session_open, .needs = NEEDS_ADMISSION, .run = session_io_open },
@@ -58,7 +63,7 @@ static const struct message_kind kinds[] = {
 	{ .type = MSG_read_keys, .needs = NEEDS_ADMISSION, .run = copy_serve_read_keys },
 	{ .type = MSG_copy_data, .needs = NEEDS_SERVER, .run = copy_serve_data },
 	{ .type = MSG_copy_blocks, .needs = NEEDS_SERVER, .run = copy_serve_blocks },
-	{ .type = MSG_scrub_control, .needs = NEEDS_ADMISSION, .run = scrub_control },
+	{ .type = MSG_scrub_control, .needs = NEEDS_ADMISSION, .run = run_scrub_control },
 	{ .type = MSG_snapshot_control, .needs = NEEDS_ADMISSION, .run = snapshot_control },
 	{ .type = MSG_spread_stat, .needs = NEEDS_ADMISSION, .run = spreading_stat },
 	{ .type = MSG_object_space, .handle = spreading_serve_space },

@@ -7,6 +7,7 @@
 #include "cfsd/snapshot/table_io.h"
 #include "cfsd/volume/free.h"
 #include "cfsd/volume/room_io.h"
+#include "fs/objects/client.h"
 #include "fs/snapshot/schedule.h"
 #include "wire/snapshot.h"
 
@@ -38,6 +39,25 @@ int snapshot_remove_oldest(struct volume *v)
 	if (!oldest || volume_now_ms(v) < s->retry_at_ms)
 		return -ENOENT;
 	return table_io_remove(v, oldest, "the disk is full");
+}
+
+/*
+ * Spread data counts only when the data volumes are full as a whole. Otherwise the leader moves
+ * volumes off the full node, and one full disk must not cost the snapshots of every filesystem.
+ */
+bool snapshot_may_free_disk(struct volume *v, uint32_t node, uint32_t disk)
+{
+	const struct config *c = v->svc->config;
+	const struct config_fs *fs = config_fs_by_id(c, v->fs);
+	uint64_t total, left;
+
+	if (room_io_disk_of(v, node) == disk)
+		return true;
+	if (!fs || !data_account_on_node(&v->serving->objects.usage.account, c, node))
+		return false;
+	object_client_refresh(v->svc->objects, fs, ASK_AGAIN_MS);
+	object_client_capacity(v->svc->objects, fs, &total, &left);
+	return left < total / 16;
 }
 
 /* ---- the search among the filesystems ---- */
@@ -122,7 +142,8 @@ static void begin_search(struct volume *v)
 
 	*search_of(v) = (struct space_search){ 0 };
 	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++)
-		if (fs->id != v->fs && !fs->is_data && config_fs_is_member(fs, node))
+		if (fs->id != v->fs && !fs->is_data &&
+		    (config_fs_is_member(fs, node) || fs->spread == SPREAD_ON))
 			ask(v, fs->id, SNAPSHOT_LIST, (struct errand){ .done = on_table });
 }
 

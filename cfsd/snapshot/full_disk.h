@@ -15,5 +15,7 @@ bool snapshot_makes_room(struct volume *v, uint64_t bytes);
 bool snapshot_is_freeing(const struct volume *v);
 /* Removes the oldest scheduled snapshot, unless one is being freed. -ENOENT: none may go. */
 int snapshot_remove_oldest(struct volume *v);
+/* Can removing a snapshot of this filesystem free space on that full disk of NODE? */
+bool snapshot_may_free_disk(struct volume *v, uint32_t node, uint32_t disk);
 
 #endif

@@ -118,6 +118,10 @@ static bool was_lately(uint64_t when_ms, uint64_t now)
 
 bool free_is_under_way(const struct volume *v)
 {
+	const struct object_service *objects = &v->serving->objects;
+
+	if (objects->usage.account.volumes.garbage || was_lately(objects->usage.garbage_ms, volume_now_ms(v)))
+		return true;
 	return v->freeing || store_has_removed(v->store) || was_lately(v->freed_ms, volume_now_ms(v));
 }
 

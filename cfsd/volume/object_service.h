@@ -4,8 +4,10 @@
 #define CFS_CFSD_VOLUME_OBJECT_SERVICE_H
 
 #include "cfsd/core/chunk_queue.h"
+#include "fs/objects/data_account.h"
 #include "fs/objects/packing.h"
 
+struct missing_objects;
 struct object_call;
 struct volume;
 
@@ -78,11 +80,14 @@ struct object_service {
 	const char *failed_job; /* With an error: what it did, */
 	uint64_t first_failed_ms, last_failed_ms; /* and since when no job has succeeded. */
 	uint64_t logged_ms, lost_ms, unreserved_ms;
+	struct missing_objects *newly_missing; /* since the last tick, or NULL */
 
 	/* What the keys `u` said at that time. */
 	struct {
 		uint64_t ms, lsn, version, changed_ms;
-		bool has_objects, has_misplaced, has_garbage[2]; /* on volumes, in tiers */
+		uint64_t garbage_ms; /* when the data volumes last had garbage */
+		struct data_account account;
+		bool has_misplaced, has_garbage[2]; /* on volumes, in tiers */
 	} usage;
 
 	struct chunk_mover {

@@ -229,7 +229,7 @@ int cmd_fs(int argc, char **argv)
 		{ "options", 'O', "LIST", 0, "create, shared: options of mount(8), without passwords", .text = &w.a.share.options },
 		{ "before", 'B', "COMMAND", 0, "create, shared: run on each node before the mount", .text = &w.a.share.before },
 		{ "after", 'E', "COMMAND", 0, "create, shared: run on each node after the unmount", .text = &w.a.share.after },
-		{ "force", 'f', NULL, 0, "destroy: even if the filesystem is not empty", .flag = &w.a.force },
+		{ "force", 'f', NULL, 0, "destroy: even if the filesystem has files or snapshots", .flag = &w.a.force },
 		{ "yes", 'y', NULL, 0, "destroy, give-up: do not ask", .flag = &w.a.yes },
 		{ "cancel", 'c', NULL, 0, "move: cancel the pending move", .flag = &w.a.cancel },
 		{ "apply", 'A', NULL, 0, "balance: make the moves", .flag = &w.a.apply },

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "cli/fs/fs.h"
-#include "cli/fs/fs_spread.h"
 #include "cli/fs/scrub_report.h"
 #include "cli/fs/scrub_wait.h"
 #include "cli/lib/args.h"
@@ -111,16 +110,20 @@ static bool check_names(const struct config *c, const struct options *o)
 	return true;
 }
 
-/* As fs_spread_pools(). A filesystem's interval is its own, since others share its data volumes. */
+/* As in struct data_account. A filesystem's interval is its own: others share its data volumes. */
 static unsigned chosen_pools(const struct cli_node *n, const struct options *o)
 {
 	unsigned pools = 0;
+	DATA_REPORT(data);
 
-	for (size_t i = 0; i < o->nr_names; i++)
+	for (size_t i = 0; i < o->nr_names; i++) {
+		const struct config_fs *fs = config_fs_by_name(n->config, o->names[i]);
+
 		if (!strcmp(o->names[i], CONFIG_ALL_VOLUMES))
 			pools = UINT_MAX;
 		else if (o->mode != OPT_EVERY)
-			pools |= fs_spread_pools(n, config_fs_by_name(n->config, o->names[i]));
+			pools |= data_report_ask(n, fs, &data) ? UINT_MAX : data.account.pools;
+	}
 	return pools;
 }
 
@@ -197,21 +200,25 @@ static void give_orders(struct scrubs *s, const struct options *o, bool *was_run
 
 /* ---- the report ---- */
 
-static void mark_users_of_damaged_volumes(struct scrubs *s)
+/* A filesystem is only as good as the data volumes that have its bytes. */
+static void add_account(const struct scrubs *s, struct integrity *it)
 {
-	const struct config *c = s->node->config;
-	unsigned pools = 0;
+	const struct config_fs *fs = config_fs_by_id(s->node->config, it->fs);
+	DATA_REPORT(data);
 
-	for (const struct integrity *it = s->list; it < s->list + s->nr; it++) {
-		const struct config_fs *fs = config_fs_by_id(c, it->fs);
+	if (!fs || fs->is_data || it->err)
+		return;
+	it->has_unchecked_volume = data_report_ask(s->node, fs, &data) < 0;
+	it->missing = data.account.missing;
+	for (size_t i = 0; i < s->nr; i++) {
+		const enum scrub_result result = scrub_result_of(&s->list[i]);
 
-		if (fs && fs->is_data && integrity_is_damaged(it))
-			pools |= 1u << fs->copies;
-	}
-	for (struct integrity *it = s->list; pools && it < s->list + s->nr; it++) {
-		const struct config_fs *fs = config_fs_by_id(c, it->fs);
-
-		it->has_damaged_volume = fs && fs_spread_pools(s->node, fs) & pools;
+		if (!data_account_at(&data.account, s->list[i].fs).bytes)
+			continue;
+		if (result == SCRUB_RESULT_DAMAGED)
+			it->has_damaged_volume = true;
+		else if (result != SCRUB_RESULT_CLEAN || *s->watches[i].failure)
+			it->has_unchecked_volume = true;
 	}
 }
 
@@ -308,7 +315,8 @@ static int run(struct cli_node *n, const struct options *o)
 		give_orders(&s, o, was_running);
 	if (!o->mode)
 		scrubs_wait(&s);
-	mark_users_of_damaged_volumes(&s);
+	for (size_t i = 0; i < s.nr; i++)
+		add_account(&s, &list[i]);
 	return report(&s, o, paths);
 }
 
@@ -336,7 +344,8 @@ int cmd_scrub(int argc, char **argv)
 		abort();
 	cli_parse(argc, argv, options, parse,
 		  "Reads all replicas of the filesystems (by default all), compares them with "
-		  "their checksums and with each other, and repairs damaged blocks. Exits with 0 "
+		  "their checksums and with each other, and repairs damaged blocks. Checks that "
+		  "data volumes and tiers have all parts of the files. Exits with 0 "
 		  "only if every replica was read and no damage remains. Ctrl-C leaves the scrub "
 		  "running.",
 		  &o);

@@ -4,6 +4,7 @@
 #define CFS_CLI_FS_H
 
 #include "cli/lib/ask.h"
+#include "cli/lib/data_report.h"
 #include "cli/lib/json.h"
 #include "cli/lib/lookup.h"
 #include "cluster/lease/balance.h"
@@ -57,6 +58,16 @@ int fs_wait(struct cli_node *n, const struct fs_wait *w);
 /* Until the filesystem of this id is as it was asked for, or gone. */
 int fs_wait_settled(struct cli_node *n, uint32_t id);
 
+/* ---- fs_data.c ---- */
+/* What is wrong with the data, or still has to happen to it, in words; "" if nothing. */
+void fs_data_describe(const struct data_report *report, char ret_text[FS_LINE_MAX]);
+/* Waits until all data of that filesystem is where its settings want it. Returns the exit status. */
+int fs_data_wait(struct cli_node *n, uint32_t id, bool needs_replicas);
+/* Prints how much each filesystem has on the data volume. */
+void fs_data_print_users(const struct cli_node *n, const struct data_reports *all, const struct config_fs *volume);
+/* Returns the number of snapshots or -errno. If there are any, RET_TEXT names them. */
+int fs_data_name_snapshots(const struct cli_node *n, const struct config_fs *fs, char ret_text[FS_LINE_MAX]);
+
 /* ---- fs_shared.c: others' filesystems (cluster/local/shared.h) ---- */
 /* Puts it into the configuration, with a place in the open directory DIR of filesystem PARENT. Its id, or 0 after saying why not. */
 uint32_t fs_shared_record(const struct cli_node *n, const struct fs_args *a, const char *parent, int dir);
@@ -86,7 +97,8 @@ int fs_acknowledge_loss(struct cli_node *n, const struct fs_args *a); /* fs_loss
 int fs_lost_files(struct cli_node *n, const struct fs_args *a); /* fs_lost_files.c */
 
 /* Adds the list, without paths, to the REPORT of cli/lib/published.h. SHARED is of drift_ask(). */
-void fs_list_publish(const struct cli_node *n, const struct usages *all, const json_t *shared, json_t *report);
+void fs_list_publish(const struct cli_node *n, const struct usages *all, const struct data_reports *data, const json_t *shared,
+		     json_t *report);
 /* cfs fs list for a user who cannot read the node's key. */
 int fs_list_published(const struct fs_args *a);
 

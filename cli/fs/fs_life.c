@@ -6,10 +6,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "cli/fs/fs.h"
@@ -24,7 +26,7 @@
 #include "common/escape.h"
 #include "common/input.h"
 
-enum { COPIES_MS = 10000 };
+enum { COPIES_MS = 10000, CONTENTS_MAX = 2 * FS_LINE_MAX };
 
 /* A name has to pass as a mount option, too. */
 #define NAME_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-"
@@ -187,13 +189,19 @@ static void say_exists(const char *name)
 static uint32_t record(const struct cli_node *n, const struct fs_args *a, const char *parent)
 {
 	struct cmd_fs_make cmd = { .fs_name = a->words[0], .parent = parent };
+	const struct config_fs *old = config_fs_by_name(n->config, cmd.fs_name);
+	char path[PATH_MAX];
 	uint8_t spread;
 	int r;
 
+	if (old && !mounted_path(old->name, path)) {
+		say_exists(old->name);
+		return 0;
+	}
 	if (!choose_nodes(n, a, &cmd) || !choose_copies(n, a, &cmd) || !fs_spread_choose(n, a, cmd.copies, &spread))
 		return 0;
 	r = cli_order(n, CMD_fs_make, &cmd);
-	if (r > 0 && spread != SPREAD_OFF)
+	if (r > 0 && spread != (old ? old->spread : SPREAD_OFF))
 		r = cli_order(n, CMD_fs_set_spread, &(struct cmd_fs_set_spread){ (uint32_t)r, spread }) ?: r;
 	if (r == -EEXIST)
 		say_exists(cmd.fs_name);
@@ -208,19 +216,20 @@ static uint32_t record(const struct cli_node *n, const struct fs_args *a, const 
 }
 
 /* Copies on nodes that are down are not waited for. */
-static bool lacks_copies(const struct placement *p, const struct config_fs *fs, const void *id)
+static bool lacks_copies(const struct placement *p, const struct config_fs *fs, const void *name)
 {
 	size_t up = 0;
 
 	for (size_t i = 0; i < p->c->nr_nodes; i++)
 		up += p->c->nodes[i].state == NODE_UP && p->c->nodes[i].use == NODE_STORES;
-	return fs->id == *(const uint32_t *)id && fs->nr_in_sync < fs->copies && fs->nr_in_sync < up;
+	return !strcmp(fs->name, name) && fs->nr_in_sync < fs->copies && fs->nr_in_sync < up;
 }
 
 /* Waits a moment for its copies, so that what is written to it next survives its server. */
-static void report_made(struct cli_node *n, const struct fs_args *a, uint32_t id)
+static void report_made(struct cli_node *n, const struct fs_args *a)
 {
-	const struct config_fs *fs = fs_wait(n, &(struct fs_wait){ lacks_copies, &id, COPIES_MS }) ? NULL : config_fs_by_id(n->config, id);
+	const char *name = a->words[0];
+	const struct config_fs *fs = fs_wait(n, &(struct fs_wait){ lacks_copies, name, COPIES_MS }) ? NULL : config_fs_by_name(n->config, name);
 
 	if (fs)
 		printf("%s is at %s, served by %s, with %zu %s%s\n", fs->name, ESCAPED_PATH(a->at), fs_node_name(n, fs->server), fs->nr_in_sync,
@@ -269,6 +278,48 @@ static void await_first_node(struct cli_node *n)
 	}
 }
 
+static bool record_and_attach(const struct cli_node *n, const struct fs_args *a, struct place *p)
+{
+	int r;
+
+	p->junction.fs = a->share.source ? fs_shared_record(n, a, p->parent, p->dir) : record(n, a, p->parent);
+	if (!p->junction.fs)
+		return false;
+	r = change_junction(p->dir, JUNCTION_IOCTL_MAKE, &p->junction);
+	if (r == -EALREADY)
+		say_exists(a->words[0]);
+	else if (r < 0)
+		print_error("cfs fs: %s was created, but cannot be attached at %s: %s. Repeat the "
+			    "command with any path in filesystem %s, or destroy the new "
+			    "filesystem\n",
+			a->words[0], a->at, strerror(-r), p->parent);
+	return !r;
+}
+
+/*
+ * The configuration and the parent filesystem cannot change in one step. A child in a session of its own takes all steps, so that a
+ * signal to the command does not leave half of them. If the machine fails, a repeated command takes the rest.
+ */
+static bool create_in_child(const struct cli_node *n, const struct fs_args *a, struct place *p)
+{
+	int status = 0;
+	pid_t pid;
+
+	fflush(stdout);
+	signal(SIGCHLD, SIG_DFL);
+	pid = fork();
+	if (pid < 0)
+		return record_and_attach(n, a, p);
+	if (!pid) {
+		setsid();
+		exit(!record_and_attach(n, a, p));
+	}
+	if (waitpid(pid, &status, 0) == pid && WIFEXITED(status))
+		return !WEXITSTATUS(status);
+	print_error("cfs fs: the creation of %s was interrupted: repeat the command\n", a->words[0]);
+	return false;
+}
+
 int fs_create(struct cli_node *n, const struct fs_args *a)
 {
 	struct place p = { .dir = -1 };
@@ -289,24 +340,15 @@ int fs_create(struct cli_node *n, const struct fs_args *a)
 		return 1;
 	await_first_node(n);
 	existed = config_fs_by_name(n->config, a->words[0]);
-	p.junction.fs = a->share.source ? fs_shared_record(n, a, p.parent, dir) : record(n, a, p.parent);
-	if (!p.junction.fs)
+	if (!create_in_child(n, a, &p))
 		return 1;
-	r = change_junction(dir, JUNCTION_IOCTL_MAKE, &p.junction);
-	if (r == -EALREADY)
-		say_exists(a->words[0]);
-	else if (r < 0)
-		print_error("cfs fs: %s was created, but cannot be attached at %s: %s. Repeat the "
-			    "command with any path in filesystem %s, or destroy the new "
-			    "filesystem\n",
-			a->words[0], a->at, strerror(-r), p.parent);
-	else if (a->share.source)
+	if (a->share.source)
 		return fs_shared_report(n, a);
-	else if (existed)
+	if (existed)
 		printf("%s existed without a path, and is at %s now, with the files and replicas that it had\n", a->words[0], ESCAPED_PATH(a->at));
 	else
-		report_made(n, a, p.junction.fs);
-	return r < 0;
+		report_made(n, a);
+	return 0;
 }
 
 /* ---- rename ---- */
@@ -367,35 +409,40 @@ static bool has_no_names(const char *path)
 }
 
 /* What would be lost, into TEXT. True: nothing. Files without a name, which somebody still has open, count for nothing. */
-static bool is_empty(const struct cli_node *n, const struct config_fs *fs, const char *path, char text[FS_LINE_MAX])
+static bool is_empty(const struct cli_node *n, const struct config_fs *fs, const char *path, char text[CONTENTS_MAX])
 {
 	_cleanup_free_ struct msg_fs_stat_rep *st = fs_ask_stat(n, fs->server, fs->id);
-	char bytes[UNITS_LEN], files[UNITS_LEN];
+	char bytes[UNITS_LEN], files[UNITS_LEN], names[FS_LINE_MAX] = "";
+	const bool is_served = st && st->usage.files;
+	const bool has_files = is_served && !(*path ? has_no_names(path) : st->usage.files == 1);
+	const int nr_snapshots = is_served ? fs_data_name_snapshots(n, fs, names) : -EHOSTDOWN;
 
-	if (!st || !st->usage.files) {
-		snprintf(text, FS_LINE_MAX, "has no server that could say whether it is empty");
-		return false;
-	}
-	if (*path ? has_no_names(path) : st->usage.files == 1) {
-		snprintf(text, FS_LINE_MAX, "is empty");
-		return true;
-	}
-	snprintf(text, FS_LINE_MAX, "is not empty (%s; files and directories: %s)", units_size(st->usage.bytes, bytes),
-		 units_count(st->usage.files - 1, files));
-	return false;
+	if (has_files)
+		snprintf(text, CONTENTS_MAX, "is not empty (%s; files and directories: %s%s%s)", units_size(st->usage.bytes, bytes),
+			 units_count(st->usage.files - 1, files), *names ? "; snapshots: " : "", names);
+	else if (nr_snapshots < 0)
+		snprintf(text, CONTENTS_MAX, "has no server that could say whether it is empty");
+	else if (nr_snapshots)
+		snprintf(text, CONTENTS_MAX, "is not empty (snapshots: %s)", names);
+	else
+		snprintf(text, CONTENTS_MAX, "is empty");
+	return !has_files && !nr_snapshots;
 }
 
 static bool may_destroy(const struct cli_node *n, const struct fs_args *a, const struct config_fs *fs, const char *path)
 {
-	char text[FS_LINE_MAX], question[2 * FS_LINE_MAX];
+	char text[CONTENTS_MAX], question[CONTENTS_MAX + FS_LINE_MAX];
 	bool empty = is_empty(n, fs, path, text);
 
 	if (!empty && !a->force) {
-		print_error("cfs fs: %s %s: --force destroys it with all its files\n", fs->name, text);
+		print_error("cfs fs: %s %s: --force destroys it with all its files and snapshots\n", fs->name, text);
 		return false;
 	}
-	if (a->yes || !isatty(STDIN_FILENO))
+	if (a->yes || !isatty(STDIN_FILENO)) {
+		if (!empty)
+			printf("%s %s\n", fs->name, text);
 		return true;
+	}
 	snprintf(question, sizeof(question), "%s %s. All its replicas will be deleted permanently.", fs->name, text);
 	/* The answer may have taken long. */
 	return fs_confirm(question, fs->name) && (a->force || may_destroy(n, &(struct fs_args){ .yes = true }, fs, path));
@@ -428,12 +475,15 @@ static int remove_junction(const struct config_fs *fs, char *path)
 static int destroy_volume(const struct cli_node *n, const struct fs_args *a, const struct config_fs *fs)
 {
 	static const char cost[] = "Every file that has a part on it is damaged for good.";
+	DATA_REPORTS(data);
 	int r;
 
 	if (replicas_ready(n->config, fs) > 1) {
 		print_error("cfs fs: %s is a data volume that works: it goes by itself when no filesystem spreads to it\n", fs->name);
 		return 1;
 	}
+	data_reports_ask(n, n->config, NULL, &data);
+	fs_data_print_users(n, &data, fs);
 	if (!a->force) {
 		print_error("cfs fs: %s is a data volume, and only --force destroys it. %s\n", fs->name, cost);
 		return 1;

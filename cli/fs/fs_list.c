@@ -54,7 +54,7 @@ static enum serving serving_of(const struct config_fs *fs, const struct msg_fs_s
 
 /* As fs_describe(), but that it is not served comes before all else. True: that is so. */
 static bool describe(const struct cli_node *n, const struct usages *all, const struct config_fs *fs,
-		     enum serving serving, char ret_text[FS_LINE_MAX])
+		     const struct data_report *data, enum serving serving, char ret_text[FS_LINE_MAX])
 {
 	struct outage o;
 	bool is_out = outage_find(n->config, fs, serving, &o);
@@ -63,6 +63,8 @@ static bool describe(const struct cli_node *n, const struct usages *all, const s
 		snprintf(ret_text, FS_LINE_MAX, "NOT SERVED: %s. %s", o.reason, o.remedy);
 	else
 		fs_describe(n, all, fs, ret_text);
+	if (!*ret_text)
+		fs_data_describe(data, ret_text);
 	return is_out;
 }
 
@@ -91,18 +93,19 @@ static void add_stat(const struct cli_node *n, json_t *o, const struct msg_fs_st
 
 /* A row for add_path(). SHARED is of drift_ask(); ST is the server's answer, or NULL. */
 static json_t *json_row(const struct cli_node *n, const struct usages *all, const json_t *shared, const struct config_fs *fs,
-			const struct msg_fs_stat_rep *st)
+			const struct data_report *data, const struct msg_fs_stat_rep *st)
 {
 	char waits[FS_LINE_MAX];
 	json_t *o = json_pack("{s:s, s:s?, s:s?, s:o, s:s?, s:s, s:I}", "name", fs->name, "path", fixed_path(fs), "server",
 			      fs->server ? fs_node_name(n, fs->server) : NULL, "in_sync", node_names_json(n->config, fs->in_sync, fs->nr_in_sync, "-"), "wanted",
 			      fs->want ? fs_node_name(n, fs->want) : NULL, "ack", ack_of(fs), "epoch", (json_int_t)fs->epoch);
 
-	json_object_set_new(o, "unserved", json_boolean(describe(n, all, fs, serving_of(fs, st), waits)));
-	json_object_update_new(o, json_pack("{s:i, s:i, s:o, s:s?}", "copies", fs->copies, "copies_due", (int)replicas_due(n->config, fs), "members",
+	json_object_set_new(o, "unserved", json_boolean(describe(n, all, fs, data, serving_of(fs, st), waits)));
+	json_object_update_new(o, json_pack("{s:i, s:i, s:o, s:s?}", "copies", fs->copies, "copies_due", (int)data->due, "members",
 					    members_json(n, fs), "pending", *waits ? waits : NULL));
 	json_object_set_new(o, "rate", !fs->rate ? json_null() : json_integer(fs->rate == CONFIG_RATE_ANY ? 0 : (json_int_t)fs->rate));
 	fs_spread_add_settings(fs, o);
+	json_object_set_new(o, "data", data_report_json(n->config, fs->copies ? data : NULL));
 	if (st)
 		add_stat(n, o, st);
 	json_object_set_new(o, "type", json_string(fs->copies ? "cfs" : "shared"));
@@ -110,13 +113,14 @@ static json_t *json_row(const struct cli_node *n, const struct usages *all, cons
 	return o;
 }
 
-static json_t *fs_json(const struct cli_node *n, const struct usages *all, const json_t *shared, const struct config_fs *fs)
+static json_t *fs_json(const struct cli_node *n, const struct usages *all, const json_t *shared, const struct config_fs *fs,
+		       const struct data_report *data)
 {
 	_cleanup_free_ struct msg_fs_stat_rep *st = fs_ask_stat(n, fs->server, fs->id);
-	json_t *row = json_row(n, all, shared, fs, st);
+	json_t *row = json_row(n, all, shared, fs, data, st);
 
 	if (st)
-		fs_spread_add_progress(n, fs, row);
+		fs_spread_add_progress(data, row);
 	return row;
 }
 
@@ -125,7 +129,8 @@ static json_t *fs_json(const struct cli_node *n, const struct usages *all, const
 /* The columns after NAME and PATH. */
 #define COLUMNS "%-10s %-6s %-18s %-6s %9s %7s"
 
-static json_t *own_columns(const struct cli_node *n, const struct usages *all, const struct config_fs *fs, enum serving serving)
+static json_t *own_columns(const struct cli_node *n, const struct usages *all, const struct config_fs *fs, const struct data_report *data,
+			   enum serving serving)
 {
 	const struct wire_usage *u = usages_find(all, fs->id, fs->server);
 	char in_sync[CONFIG_MEMBERS_MAX * CONFIG_NAME_MAX + 1] = "-", used[UNITS_LEN], files[UNITS_LEN], copies[48];
@@ -134,18 +139,18 @@ static json_t *own_columns(const struct cli_node *n, const struct usages *all, c
 
 	for (size_t i = 0; i < fs->nr_in_sync; i++)
 		len += (size_t)snprintf(in_sync + len, sizeof(in_sync) - len, "%s%s", i ? "," : "", fs_node_name(n, fs->in_sync[i]));
-	snprintf(copies, sizeof(copies), "%zu/%zu", replicas_ready(n->config, fs), replicas_due(n->config, fs));
-	describe(n, all, fs, serving, waits);
+	snprintf(copies, sizeof(copies), "%u/%u", data->account.fewest_replicas, data->due);
+	describe(n, all, fs, data, serving, waits);
 	return json_sprintf(COLUMNS "%s%s", fs_node_name(n, fs->server), copies, in_sync, ack_of(fs), u ? units_size(u->bytes, used) : "-",
 			    u ? units_count(u->files, files) : "-", *waits ? "  " : "", waits);
 }
 
 /* A row for add_path() and print_list(). SOURCE is that of an external filesystem, else NULL. */
-static json_t *table_row(const struct cli_node *n, const struct usages *all, const struct config_fs *fs, enum serving serving,
-			 const char *source)
+static json_t *table_row(const struct cli_node *n, const struct usages *all, const struct config_fs *fs, const struct data_report *data,
+			 enum serving serving, const char *source)
 {
 	json_t *columns = source ? json_sprintf(COLUMNS "  shared: %s", "-", "-", "-", "-", "-", "-", ESCAPED_PATH(source)) :
-				   own_columns(n, all, fs, serving);
+				   own_columns(n, all, fs, data, serving);
 
 	return json_pack("{s:s, s:s?, s:o}", "name", fs->name, "path", fixed_path(fs), "columns", columns);
 }
@@ -178,15 +183,18 @@ static int list(struct cli_node *n, const struct fs_args *a, bool of_volumes)
 	json_t *rows = json_array(), *shared = a->json ? drift_ask(n, c) : NULL;
 	_cleanup_free_ enum serving *serving = a->json ? NULL : serving_ask(n, c);
 	struct usages all;
+	DATA_REPORTS(data);
 
+	if (data_reports_ask(n, c, NULL, &data) < 0)
+		abort();
 	fs_ask_usages(n, &all);
 	for (size_t i = 0; i < c->nr_fs; i++) {
 		const struct config_shared *s = config_shared_by_fs(c, c->fs[i].id);
 
 		if (c->fs[i].is_data != of_volumes)
 			continue;
-		json_array_append_new(rows, a->json ? fs_json(n, &all, shared, &c->fs[i]) :
-						      table_row(n, &all, &c->fs[i], serving ? serving[i] : SERVING_UNKNOWN, s ? s->source : NULL));
+		json_array_append_new(rows, a->json ? fs_json(n, &all, shared, &c->fs[i], &data.v[i]) :
+						      table_row(n, &all, &c->fs[i], &data.v[i], serving ? serving[i] : SERVING_UNKNOWN, s ? s->source : NULL));
 	}
 	print_list(rows, a->json);
 	json_decref(shared);
@@ -209,6 +217,7 @@ int fs_volumes(struct cli_node *n, const struct fs_args *a)
 struct publication {
 	const struct cli_node *n;
 	const struct usages *all;
+	const struct data_reports *data;
 	const json_t *shared;
 	json_t *rows;
 };
@@ -218,24 +227,25 @@ static void take_stat(void *ctx, size_t fs, const struct msg_fs_stat_rep *st)
 	const struct publication *p = ctx;
 
 	if (fs < json_array_size(p->rows))
-		json_array_set_new(p->rows, fs, json_row(p->n, p->all, p->shared, &p->n->config->fs[fs], st));
+		json_array_set_new(p->rows, fs, json_row(p->n, p->all, p->shared, &p->n->config->fs[fs], &p->data->v[fs], st));
 }
 
-void fs_list_publish(const struct cli_node *n, const struct usages *all, const json_t *shared, json_t *report)
+void fs_list_publish(const struct cli_node *n, const struct usages *all, const struct data_reports *data, const json_t *shared,
+		     json_t *report)
 {
 	const struct config *c = n->config;
-	struct publication p = { n, all, shared, json_array() };
+	struct publication p = { n, all, data, shared, json_array() };
 	_cleanup_free_ enum serving *serving = NULL;
 	const size_t nr_shown = c->nr_fs - config_nr_volumes(c, 0); /* Data volumes have the last ids. */
 	json_t *table = json_array();
 
 	for (size_t i = 0; i < nr_shown; i++)
-		json_array_append_new(p.rows, json_row(n, all, shared, &c->fs[i], NULL));
+		json_array_append_new(p.rows, json_row(n, all, shared, &c->fs[i], &data->v[i], NULL));
 	serving = serving_ask_stats(n, c, take_stat, &p);
 	for (size_t i = 0; i < nr_shown; i++) {
 		const json_t *s = json_object_get(shared, c->fs[i].name);
 
-		json_array_append_new(table, table_row(n, all, &c->fs[i], serving ? serving[i] : SERVING_UNKNOWN, s ? shared_text(s, "source") : NULL));
+		json_array_append_new(table, table_row(n, all, &c->fs[i], &data->v[i], serving ? serving[i] : SERVING_UNKNOWN, s ? shared_text(s, "source") : NULL));
 	}
 	json_object_set_new(report, PUBLISHED_FS_JSON, p.rows);
 	json_object_set_new(report, PUBLISHED_FS_TABLE, table);
@@ -285,7 +295,7 @@ static void show_copies(const struct cli_node *n, const struct usages *all, cons
 	       fs->rate && fs->rate != CONFIG_RATE_ANY ? " a second" : "");
 }
 
-static void show_words(const struct cli_node *n, const struct usages *all, const struct config_fs *fs)
+static void show_words(const struct cli_node *n, const struct usages *all, const struct config_fs *fs, const struct data_report *data)
 {
 	_cleanup_free_ struct msg_fs_stat_rep *st = fs_ask_stat(n, fs->server, fs->id);
 	char buf[4 * PATH_MAX], waits[FS_LINE_MAX];
@@ -304,8 +314,8 @@ static void show_words(const struct cli_node *n, const struct usages *all, const
 		show_use(n, &st->usage);
 	show_copies(n, all, fs);
 	printf("ack      %s\n", ack_of(fs));
-	fs_spread_show(n, fs);
-	describe(n, all, fs, serving_of(fs, st), waits);
+	fs_spread_show(n->config, fs, data);
+	describe(n, all, fs, data, serving_of(fs, st), waits);
 	if (*waits)
 		printf("pending  %s\n", waits);
 }
@@ -315,14 +325,16 @@ int fs_show(struct cli_node *n, const struct fs_args *a)
 	const struct config_fs *fs = fs_find_any(n, a->words[0]);
 	json_t *shared = fs && a->json && !fs->copies ? drift_ask(n, n->config) : NULL;
 	struct usages all;
+	DATA_REPORT(data);
 
 	if (!fs)
 		return 1;
+	data_report_ask(n, fs, &data);
 	fs_ask_usages(n, &all);
 	if (a->json)
-		cli_print_json(add_path(fs_json(n, &all, shared, fs)));
+		cli_print_json(add_path(fs_json(n, &all, shared, fs, &data)));
 	else
-		show_words(n, &all, fs);
+		show_words(n, &all, fs, &data);
 	json_decref(shared);
 	free(all.v);
 	return 0;

@@ -5,8 +5,11 @@
 #include <string.h>
 
 #include "cli/fs/fs.h"
+#include "cli/lib/bar.h"
 #include "cli/lib/integrity.h"
+#include "cli/lib/units.h"
 #include "cluster/config/config_spread.h"
+#include "common/cleanup.h"
 #include "common/escape.h"
 
 enum { ATTEMPTS = 50, ATTEMPTS_PER_TIMEOUT = 10 };
@@ -41,39 +44,112 @@ static void explain(const struct integrity *it)
 			    it->name, it->server, integrity_err_text(it->err));
 }
 
-static int acknowledge(struct cli_node *n, uint32_t fs, bool is_one_of_many)
+/* A new primary knows nothing of the check, and is asked again. */
+static bool check_objects(struct cli_node *n, uint32_t fs)
 {
 	struct integrity it = { .fs = fs };
-	const unsigned causes = ask_server(n, &it) < 0 ? 0 : it.loss.causes;
+	char line[BAR_LINE_MAX], size[UNITS_LEN];
+	DATA_REPORT(data);
 
-	if (causes) {
-		it.action = SCRUB_ACKNOWLEDGE_LOSS;
-		it.value = it.loss.number;
-		ask_server(n, &it);
+	for (;; uv_sleep(BAR_INTERVAL_MS)) {
+		it.action = it.is_checking_objects ? SCRUB_QUERY : SCRUB_CHECK_OBJECTS;
+		if (ask_server(n, &it) < 0 || it.has_checked_objects)
+			break;
+		snprintf(line, sizeof(line), "%s: looking for missing parts of files", it.name);
+		bar_show_line(line);
 	}
-	if (it.err) {
-		explain(&it);
+	bar_clear();
+	if (it.err == -EINVAL || it.err == -ENOENT)
+		return true;
+	if (it.err)
+		print_error("cfs fs: nothing is acknowledged: %s cannot be checked for missing "
+			    "parts, because its server %s %s: run cfs status\n",
+			    it.name, it.server, integrity_err_text(it.err));
+	else if (!data_report_ask(n, config_fs_by_id(n->config, fs), &data) && data.account.missing)
+		printf("%s still lacks %s of its data. Run cfs fs lost-files %s for the files.\n",
+		       it.name, units_size(data.account.missing, size), it.name);
+	return !it.err;
+}
+
+/*
+ * A loss may have taken objects, or the rows that name them, and only the filesystems that use them
+ * can tell. They must know before the report of the loss ends, or the status would be healthy.
+ */
+static bool check_users(struct cli_node *n, const struct integrity *losses, size_t nr)
+{
+	_cleanup_config_ const struct config *c = config_ref(n->config);
+	DATA_REPORTS(data);
+
+	if (c->nr_volumes_made && data_reports_ask(n, c, NULL, &data) < 0)
+		abort();
+	for (size_t i = 0; i < data.nr; i++) {
+		bool is_affected = false;
+
+		for (const struct integrity *it = losses; it < losses + nr; it++)
+			is_affected |=
+				it->is_data ?
+					data.v[i].err ||
+						data_account_at(&data.v[i].account, it->fs).bytes :
+					it->fs == c->fs[i].id;
+		if (is_affected && !check_objects(n, c->fs[i].id))
+			return false;
+	}
+	return true;
+}
+
+static void tell_damage(const struct integrity *it)
+{
+	if (integrity_is_damaged(it))
+		printf("The filesystem still has damage. Run cfs scrub %s for the files.\n",
+		       it->name);
+}
+
+static int acknowledge(struct cli_node *n, struct integrity *it)
+{
+	const unsigned causes = it->loss.causes;
+
+	it->action = SCRUB_ACKNOWLEDGE_LOSS;
+	it->value = it->loss.number;
+	if (ask_server(n, it) < 0) {
+		explain(it);
 		return 1;
 	}
-	if (causes)
-		printf("%s: acknowledged that %s\n", it.name, loss_cause_text(causes));
-	else if (!is_one_of_many)
-		printf("%s: there is no loss to acknowledge\n", it.name);
-	if (integrity_is_damaged(&it))
-		printf("The filesystem still has damage. Run cfs scrub %s for the files.\n",
-		       it.name);
+	printf("%s: acknowledged that %s\n", it->name, loss_cause_text(causes));
+	tell_damage(it);
 	return 0;
 }
 
-static int acknowledge_volumes(struct cli_node *n)
+/* Of the filesystem or data volume ID, or with 0 of all data volumes. */
+static int acknowledge_all(struct cli_node *n, uint32_t id)
 {
 	_cleanup_config_ const struct config *c = config_ref(n->config);
+	_cleanup_free_ struct integrity *losses = calloc(c->nr_fs, sizeof(*losses));
+	size_t nr = 0;
 	int status = 0;
 
-	for (size_t i = 0; i < c->nr_fs; i++)
-		if (c->fs[i].is_data)
-			status |= acknowledge(n, c->fs[i].id, true);
-	if (!status)
+	if (!losses)
+		abort();
+	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++) {
+		struct integrity it = { .fs = fs->id };
+
+		if (id ? fs->id != id : !fs->is_data)
+			continue;
+		if (ask_server(n, &it) < 0) {
+			explain(&it);
+			status = 1;
+		} else if (it.loss.causes) {
+			losses[nr++] = it;
+		} else {
+			if (id)
+				printf("%s: there is no loss to acknowledge\n", it.name);
+			tell_damage(&it);
+		}
+	}
+	if (nr && !check_users(n, losses, nr))
+		return 1;
+	for (size_t i = 0; i < nr; i++)
+		status |= acknowledge(n, &losses[i]);
+	if (!status && !id)
 		printf("No data volume has a loss that is not acknowledged.\n");
 	return status;
 }
@@ -83,8 +159,8 @@ int fs_acknowledge_loss(struct cli_node *n, const struct fs_args *a)
 	const struct config_fs *fs = config_fs_by_name(n->config, a->words[0]);
 
 	if (!strcmp(a->words[0], CONFIG_ALL_VOLUMES))
-		return acknowledge_volumes(n);
+		return acknowledge_all(n, 0);
 	if (!fs || !fs->is_data)
 		fs = fs_find_own(n, a->words[0]);
-	return fs ? acknowledge(n, fs->id, false) : 1;
+	return fs ? acknowledge_all(n, fs->id) : 1;
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/fs/fs.h"
+#include "cli/fs/fs_spread.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 
@@ -152,6 +153,7 @@ static int report_placed(const struct cli_node *n, const struct cmd_fs_place *cm
 	printf("%s has %s on %s, and %zu in sync%s\n", fs->name,
 	       cmd->add ? "a verified replica" : "no replica any more", fs_node_name(n, node), fs->nr_in_sync,
 	       fs->nr_in_sync == 1 ? ": if the server's disk fails, the files are lost" : "");
+	fs_spread_check_copies(fs);
 	return 0;
 }
 
@@ -174,7 +176,7 @@ static int place(struct cli_node *n, const struct config_fs *fs, struct cmd_fs_p
 	if (no_wait)
 		return 0;
 	fs_wait(n, &(struct fs_wait){ is_placing, &cmd });
-	return report_placed(n, &cmd);
+	return fs_data_wait(n, cmd.fs, cmd.add) || report_placed(n, &cmd);
 }
 
 /* A data volume keeps its number of replicas. */
@@ -202,7 +204,7 @@ int fs_copies(struct cli_node *n, const struct fs_args *a)
 		return 1;
 	if (adds ? config_fs_in_sync(fs, node->id) && !config_fs_is_leaving(n->config, fs, node->id) : !config_fs_is_member(fs, node->id)) {
 		printf("%s has %s on %s\n", fs->name, adds ? "a replica already" : "no replica", node->name);
-		return 0;
+		return a->no_wait ? 0 : fs_data_wait(n, fs->id, adds);
 	}
 	if (fs->is_data)
 		return exchange(n, fs, node->id, a->no_wait);

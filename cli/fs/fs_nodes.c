@@ -217,12 +217,14 @@ static bool may_give_up(const struct cli_node *n, const struct fs_args *a, const
 {
 	size_t nr_volumes = 0, nr_safe = 0;
 	bool possible = true;
+	DATA_REPORTS(data);
 
 	if (node->state != NODE_DOWN && node->state != NODE_NEVERUP) {
 		print_error("cfs fs: %s is %s, and only a node that is down can be given up: cfs drain empties a running node\n", node->name,
 			node_state_name(node->state));
 		return false;
 	}
+	data_reports_ask(n, n->config, NULL, &data);
 	printf("Giving up %s removes it from the cluster for good; what is on its disks is never used again.\n", node->name);
 	for (const struct config_fs *fs = n->config->fs; fs < n->config->fs + n->config->nr_fs; fs++) {
 		if (!config_fs_is_member(fs, node->id))
@@ -232,10 +234,11 @@ static bool may_give_up(const struct cli_node *n, const struct fs_args *a, const
 			nr_safe++;
 		else
 			possible &= tell_cost(n, fs, node);
+		if (fs->is_data && config_fs_in_sync(fs, node->id))
+			fs_data_print_users(n, &data, fs);
 	}
 	if (nr_volumes)
-		printf("  %zu of its %zu data volumes lose nothing.%s\n", nr_safe, nr_volumes,
-		       nr_safe < nr_volumes ? " The others may hold parts of any large file that is spread." : "");
+		printf("  %zu of its %zu data volumes lose nothing.\n", nr_safe, nr_volumes);
 	if (!possible || a->yes)
 		return possible;
 	if (isatty(STDIN_FILENO))

@@ -6,9 +6,9 @@
 
 #include "cli/fs/fs.h"
 #include "cli/fs/fs_spread.h"
-#include "cli/fs/fs_tier.h"
 #include "cli/lib/spread_mode.h"
 #include "cli/lib/units.h"
+#include "cli/tier/tier.h"
 #include "common/escape.h"
 #include "common/input.h"
 
@@ -50,10 +50,12 @@ static bool parse_ack(const char *text, uint64_t *ret_value)
 
 static int set_ack(struct cli_node *n, const struct fs_args *a, uint32_t id, uint64_t copies)
 {
-	int r = cli_order(n, CMD_fs_set_ack, &(struct cmd_fs_set_ack){ id, (uint8_t)copies });
+	(void)a;
+	return cli_order(n, CMD_fs_set_ack, &(struct cmd_fs_set_ack){ id, (uint8_t)copies });
+}
 
-	if (r < 0)
-		return r;
+static int confirm_ack(struct cli_node *n, const struct fs_args *a, uint32_t id, uint64_t copies)
+{
 	if (copies && !wait_for_owners(n, id)) {
 		print_error("cfs fs: %s has ack=copies now, but its server has not confirmed that "
 			    "all mounts follow the setting: see cfs status, and repeat the "
@@ -74,17 +76,13 @@ static bool parse_copies(const char *text, uint64_t *ret_value)
 
 static int set_copies(struct cli_node *n, const struct fs_args *a, uint32_t id, uint64_t copies)
 {
-	const struct config_fs *fs = config_fs_by_id(n->config, id);
 	int r = cli_order(n, CMD_fs_set_copies, &(struct cmd_fs_set_copies){ id, (uint8_t)copies });
 
 	if (r < 0)
 		return r;
 	printf("%s is set to %u %s%s\n", a->words[0], (unsigned)copies, copies == 1 ? "replica" : "replicas",
 	       copies > config_nr_stores(n->config) ? " once there are enough nodes" : "");
-	if (fs && fs->spread == SPREAD_ON && fs->copies != copies)
-		fs_spread_tell_copies(fs, (unsigned)copies);
-	fflush(stdout);
-	return a->no_wait ? 0 : fs_wait_settled(n, id);
+	return 0;
 }
 
 /* ---- rate ---- */
@@ -111,51 +109,158 @@ static int set_rate(struct cli_node *n, const struct fs_args *a, uint32_t id, ui
 	return 0;
 }
 
+/* ---- tier and cold-after ---- */
+
+static bool parse_tier(const char *text, uint64_t *ret_unused)
+{
+	*ret_unused = 0;
+	return *text;
+}
+
+static bool parse_cold_after(const char *text, uint64_t *ret_s)
+{
+	return units_parse_time(text, ret_s) == 0;
+}
+
 /* ---- all ---- */
+
+/* The settings take effect in this order, however they are typed: the rate before the copying that it limits. */
+enum { SET_RATE, SET_ACK, SET_SPREAD_AFTER, SET_COPIES, SET_SPREAD, SET_TIER, SET_COLD_AFTER, NR_SETTINGS };
 
 static const struct setting {
 	const char *prefix;
 	bool (*parse)(const char *text, uint64_t *ret_value);
-	int (*set)(struct cli_node *n, const struct fs_args *a, uint32_t id, uint64_t value); /* an exit status, or an -errno to be explained */
-} settings[] = {
-	{ "ack=", parse_ack, set_ack },
-	{ "copies=", parse_copies, set_copies },
-	{ "rate=", parse_rate, set_rate },
-	{ "spread=", spread_mode_parse, fs_spread_set },
-	{ "spread-after=", fs_spread_after_parse, fs_spread_after_set },
-	{ "tier=", fs_tier_parse, fs_tier_set },
-	{ "cold-after=", fs_cold_after_parse, fs_cold_after_set },
-	{ 0 },
+	int (*set)(struct cli_node *n, const struct fs_args *a, uint32_t id, uint64_t value); /* 0 or -errno; the last two share one order */
+} settings[NR_SETTINGS] = {
+	[SET_RATE] = { "rate=", parse_rate, set_rate },
+	[SET_ACK] = { "ack=", parse_ack, set_ack },
+	[SET_SPREAD_AFTER] = { "spread-after=", fs_spread_after_parse, fs_spread_after_set },
+	[SET_COPIES] = { "copies=", parse_copies, set_copies },
+	[SET_SPREAD] = { "spread=", spread_mode_parse, fs_spread_set },
+	[SET_TIER] = { "tier=", parse_tier },
+	[SET_COLD_AFTER] = { "cold-after=", parse_cold_after },
 };
 
-static const struct setting *parse_setting(const char *text, uint64_t *ret_value)
+struct change {
+	struct config_fs before;
+	const char *given[NR_SETTINGS]; /* the text of the value, or NULL */
+	uint64_t values[NR_SETTINGS];
+};
+
+static bool parse_setting(const char *text, struct change *c)
 {
-	for (const struct setting *s = settings; s->prefix; s++)
-		if (!strncmp(text, s->prefix, strlen(s->prefix)))
-			return s->parse(text + strlen(s->prefix), ret_value) ? s : NULL;
-	return NULL;
+	for (size_t i = 0; i < NR_SETTINGS; i++) {
+		if (strncmp(text, settings[i].prefix, strlen(settings[i].prefix)))
+			continue;
+		c->given[i] = text + strlen(settings[i].prefix);
+		return settings[i].parse(c->given[i], &c->values[i]);
+	}
+	return false;
 }
 
 bool fs_setting_is_good(const char *text)
 {
-	uint64_t value;
+	return parse_setting(text, &(struct change){ 0 });
+}
 
-	return parse_setting(text, &value);
+static bool concerns_tier(const struct change *c)
+{
+	return c->given[SET_TIER] || c->given[SET_COLD_AFTER];
+}
+
+/* Finds the tier. A setting that cannot work is refused before any other takes effect. */
+static bool check_change(const struct config *config, struct change *c)
+{
+	const char *name = c->given[SET_TIER];
+
+	if ((c->given[SET_SPREAD_AFTER] || c->values[SET_SPREAD] != SPREAD_OFF) && !fs_spread_has_level(config))
+		return false;
+	if (!name) {
+		c->values[SET_TIER] = c->before.tier;
+	} else if (!input_is(input_of(name), "none")) {
+		const struct config_tier *t = tier_find("fs", config, name);
+
+		if (!t)
+			return false;
+		c->values[SET_TIER] = t->id;
+	}
+	if (c->values[SET_COLD_AFTER] && !c->values[SET_TIER]) {
+		print_error("cfs fs: cold-after needs a tier: add tier=NAME\n");
+		return false;
+	}
+	return true;
+}
+
+static int send_orders(struct cli_node *n, const struct fs_args *a, const struct change *c)
+{
+	const struct cmd_fs_set_tier tier = { c->before.id, (uint32_t)c->values[SET_TIER], (uint32_t)c->values[SET_COLD_AFTER] };
+	int r = 0;
+
+	for (size_t i = 0; !r && i < NR_SETTINGS; i++)
+		if (c->given[i] && settings[i].set)
+			r = settings[i].set(n, a, c->before.id, c->values[i]);
+	return !r && concerns_tier(c) && n->config->nr_tiers ? cli_order(n, CMD_fs_set_tier, &tier) : r;
+}
+
+/* The node that answers may not have applied the orders yet. The leader turns auto into on by itself. */
+static bool lacks_change(const struct placement *p, const struct config_fs *fs, const void *change)
+{
+	const struct change *c = change;
+	const uint64_t *v = c->values;
+
+	(void)p;
+	if (fs->id != c->before.id)
+		return false;
+	return (c->given[SET_COPIES] && fs->copies != v[SET_COPIES]) || (c->given[SET_TIER] && fs->tier != v[SET_TIER]) ||
+	       (v[SET_COLD_AFTER] && fs->cold_after_s != v[SET_COLD_AFTER]) ||
+	       (c->given[SET_SPREAD] && fs->spread != v[SET_SPREAD] && (v[SET_SPREAD] != SPREAD_AUTO || fs->spread != SPREAD_ON));
+}
+
+static void tell_effects(const struct cli_node *n, const struct change *c)
+{
+	const struct config_fs *fs = config_fs_by_id(n->config, c->before.id);
+	char time[UNITS_LEN];
+
+	if (!fs)
+		return;
+	if (c->given[SET_SPREAD] || fs->spread != c->before.spread)
+		fs_spread_tell(n, fs);
+	if (concerns_tier(c) || (c->given[SET_SPREAD] && fs->tier))
+		tier_print_effect(n->config, fs);
+	if (c->before.cold_after_s && !fs->tier)
+		printf("%s: cold-after=%s is removed with the tier\n", fs->name, units_time(c->before.cold_after_s, time));
+	fflush(stdout);
+	if (c->given[SET_SPREAD] || fs->copies != c->before.copies)
+		fs_spread_check_copies(fs);
 }
 
 int fs_set(struct cli_node *n, const struct fs_args *a)
 {
 	const struct config_fs *fs = fs_find_own(n, a->words[0]);
-	uint32_t id = fs ? fs->id : 0;
-	int r = !fs;
+	struct change c = { 0 };
+	int r;
 
-	for (unsigned i = 1; !r && i < a->nr_words; i++) {
-		uint64_t value = 0;
-		const struct setting *s = parse_setting(a->words[i], &value);
-
-		r = s->set(n, a, id, value);
-	}
-	if (r < 0)
+	if (!fs)
+		return 1;
+	c.before = *fs;
+	for (unsigned i = 1; i < a->nr_words; i++)
+		parse_setting(a->words[i], &c);
+	if (!check_change(n->config, &c))
+		return 1;
+	r = send_orders(n, a, &c);
+	if (r < 0) {
 		cli_explain("fs", n, r);
-	return r != 0;
+		return 1;
+	}
+	fs_wait(n, &(struct fs_wait){ lacks_change, &c, FS_ASK_MS });
+	if (c.given[SET_SPREAD] && !a->no_wait)
+		fs_spread_await_volumes(n, c.before.id);
+	tell_effects(n, &c);
+	if (c.given[SET_ACK] && confirm_ack(n, a, c.before.id, c.values[SET_ACK]))
+		return 1;
+	if (a->no_wait || !(c.given[SET_COPIES] || c.given[SET_SPREAD] || c.given[SET_TIER]))
+		return 0;
+	if (c.given[SET_COPIES])
+		fs_wait_settled(n, c.before.id);
+	return fs_data_wait(n, c.before.id, c.given[SET_COPIES]);
 }

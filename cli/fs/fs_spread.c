@@ -1,111 +1,48 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/fs/fs_spread.h"
 
-#include <errno.h>
-#include <poll.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "cli/lib/spread_mode.h"
 #include "cli/lib/units.h"
 #include "cluster/config/config_spread.h"
+#include "cluster/config/config_tier.h"
 #include "common/cleanup.h"
-#include "common/clock.h"
 #include "common/escape.h"
 #include "common/input.h"
-#include "fs/objects/object.h"
 
-enum { VOLUMES_MS = 10000, SHOW_MS = 1000, STUCK_MS = 30000 };
+enum { VOLUMES_MS = 10000 };
 
 /* ---- progress ---- */
 
-struct progress {
-	uint64_t bytes; /* on data volumes */
-	uint64_t leaving; /* of those, where the settings do not want them */
-	uint64_t lost; /* on data volumes that were destroyed */
-	uint64_t unserved; /* on data volumes that have no server */
-	uint64_t waiting;
-	unsigned pools;
-	int error;
-	bool is_busy, is_current;
-};
-
-static void count_place(const struct config *c, const struct config_fs *fs,
-			const struct wire_place_usage *u, struct progress *p)
+static void print_progress(const struct config_fs *fs, const struct data_report *data)
 {
-	const struct config_fs *volume = config_fs_by_id(c, u->place);
-
-	if (u->place & PLACE_TIER || !u->bytes)
-		return;
-	if (config_fs_was_destroyed(c, u->place))
-		p->lost += u->bytes;
-	else
-		p->bytes += u->bytes;
-	if (volume) {
-		p->unserved += node_is_up(c, volume->server) ? 0 : u->bytes;
-		p->pools |= 1u << volume->copies;
-		p->leaving += config_fs_spreads_to(fs, volume) ? 0 : u->bytes;
-	}
-}
-
-static bool ask_progress(const struct cli_node *n, const struct config_fs *fs,
-			 struct progress *ret_progress)
-{
-	const struct msg_spread_stat_req req = { fs->id, fs->epoch };
-	_cleanup_free_ struct msg_spread_stat_rep *rep = NULL;
-	struct wire_place_usage u;
-	struct wire_reader r;
-
-	if (fs->is_data || (!n->config->nr_volumes_made && fs->spread != SPREAD_ON)) {
-		*ret_progress = (struct progress){ .is_current = true };
-		return true;
-	}
-	if (!node_is_up(n->config, fs->server) ||
-	    cli_ask_node(n, config_node_by_id(n->config, fs->server), PORT_FILES, MSG_spread_stat,
-			 &req, FS_ASK_MS, &rep) < 0)
-		return false;
-	*ret_progress = (struct progress){ .waiting = rep->waiting,
-					   .error = (int)rep->error,
-					   .is_busy = rep->is_busy,
-					   .is_current = rep->version >= n->config->version };
-	r = wire_reader_of(&rep->places);
-	while (r.p != r.end && wire_get_place_usage(&r, &u) == 0)
-		count_place(n->config, fs, &u, ret_progress);
-	return true;
-}
-
-unsigned fs_spread_pools(const struct cli_node *n, const struct config_fs *fs)
-{
-	struct progress p;
-
-	return ask_progress(n, fs, &p) ? p.pools : UINT_MAX;
-}
-
-static void print_progress(const struct config_fs *fs, const struct progress *p)
-{
+	const struct data_account *a = &data->account;
 	char size[UNITS_LEN];
 
-	if (p->bytes || fs->spread == SPREAD_ON)
-		printf("; %s on data volumes", units_size(p->bytes, size));
-	if (p->leaving && fs->spread == SPREAD_ON)
+	if (a->volumes.bytes || fs->spread == SPREAD_ON)
+		printf("; %s on data volumes", units_size(a->volumes.bytes, size));
+	if (a->volumes.leaving && fs->spread == SPREAD_ON)
 		printf(", of which %s still has another number of replicas",
-		       units_size(p->leaving, size));
-	else if (p->leaving)
+		       units_size(a->volumes.leaving, size));
+	else if (a->volumes.leaving)
 		printf(", returning");
-	if (p->waiting && fs->spread == SPREAD_ON)
-		printf("; at most %s to go", units_size(p->waiting, size));
-	if (p->unserved)
-		printf("; %s NOT SERVED (see cfs status)", units_size(p->unserved, size));
-	if (p->lost)
-		printf("; %s LOST with destroyed data volumes", units_size(p->lost, size));
-	if (p->error)
-		printf("; the last move failed: %s", strerror(p->error));
+	if (data->waiting && fs->spread == SPREAD_ON)
+		printf("; at most %s to go", units_size(data->waiting, size));
+	if (a->unserved)
+		printf("; %s NOT SERVED (see cfs status)", units_size(a->unserved, size));
+	if (a->missing)
+		printf("; %s LOST", units_size(a->missing, size));
+	if (data->move_error)
+		printf("; the last move failed: %s", strerror(data->move_error));
 }
 
-static void print_state(const struct cli_node *n, const struct config_fs *fs)
+static void print_state(const struct config *c, const struct config_fs *fs,
+			const struct data_report *data)
 {
 	char time[UNITS_LEN];
-	struct progress p;
 
 	printf("%s", spread_mode_name(fs->spread));
 	if (fs->spread == SPREAD_ON)
@@ -115,21 +52,50 @@ static void print_state(const struct cli_node *n, const struct config_fs *fs)
 	else if (fs->spread == SPREAD_AUTO)
 		printf(": off, because %s",
 		       fs->chosen ? "its nodes were chosen" : "it has one replica");
-	if (fs->spread == SPREAD_ON && !config_nr_volumes(n->config, fs->copies))
+	if (fs->spread == SPREAD_ON && !config_nr_volumes(c, fs->copies))
 		printf("; waits for %u nodes that are up and have space: free 100 MiB or add a "
 		       "disk on a full one",
 		       fs->copies);
-	if (ask_progress(n, fs, &p))
-		print_progress(fs, &p);
+	if (!data->err)
+		print_progress(fs, data);
 	putchar('\n');
 }
 
-void fs_spread_show(const struct cli_node *n, const struct config_fs *fs)
+static void print_tier(const struct config_fs *fs, const struct config_tier *t,
+		       const struct data_report *data)
+{
+	const struct data_sum sum = data_account_at(&data->account, t->id | PLACE_TIER);
+	char text[UNITS_LEN];
+
+	if (t->id != fs->tier && !sum.bytes)
+		return;
+	printf("tier     %s", t->name);
+	if (t->id == fs->tier)
+		printf(", after %s without use",
+		       units_time(fs->cold_after_s ?: CONFIG_COLD_AFTER_S, text));
+	if (!data->err)
+		printf("; %s there%s", units_size(sum.bytes, text), sum.leaving ? ", leaving" : "");
+	putchar('\n');
+}
+
+void fs_spread_show(const struct config *c, const struct config_fs *fs,
+		    const struct data_report *data)
 {
 	if (fs->is_data)
 		return;
 	printf("spread   ");
-	print_state(n, fs);
+	print_state(c, fs, data);
+	for (size_t i = 0; i < c->nr_tiers; i++)
+		print_tier(fs, &c->tiers[i], data);
+}
+
+void fs_spread_tell(const struct cli_node *n, const struct config_fs *fs)
+{
+	DATA_REPORT(data);
+
+	data_report_ask(n, fs, &data);
+	printf("%s: spreading is ", fs->name);
+	print_state(n->config, fs, &data);
 }
 
 void fs_spread_add_settings(const struct config_fs *fs, json_t *row)
@@ -140,23 +106,25 @@ void fs_spread_add_settings(const struct config_fs *fs, json_t *row)
 								   CONFIG_SPREAD_AFTER_S)));
 }
 
-void fs_spread_add_progress(const struct cli_node *n, const struct config_fs *fs, json_t *row)
+void fs_spread_add_progress(const struct data_report *data, json_t *row)
 {
-	struct progress p;
+	const struct data_account *a = &data->account;
 
-	if (ask_progress(n, fs, &p))
-		json_object_set_new(row, "spreading",
-				    json_pack("{sI sI sI sI sI sb ss?}", "bytes",
-					      (json_int_t)p.bytes, "waiting", (json_int_t)p.waiting,
-					      "leaving", (json_int_t)p.leaving, "lost",
-					      (json_int_t)p.lost, "unserved",
-					      (json_int_t)p.unserved, "busy", p.is_busy, "error",
-					      p.error ? strerror(p.error) : NULL));
+	if (data->err)
+		return;
+	json_object_set_new(row, "spreading",
+			    json_pack("{sI sI sI sI sI sb ss?}", "bytes",
+				      (json_int_t)a->volumes.bytes, "waiting",
+				      (json_int_t)data->waiting, "leaving",
+				      (json_int_t)a->volumes.leaving, "lost",
+				      (json_int_t)a->missing, "unserved", (json_int_t)a->unserved,
+				      "busy", data->is_busy, "error",
+				      data->move_error ? strerror(data->move_error) : NULL));
 }
 
 /* ---- settings ---- */
 
-static bool has_level(const struct config *c)
+bool fs_spread_has_level(const struct config *c)
 {
 	if (c->level < CONFIG_SPREAD_LEVEL)
 		print_error("cfs fs: spreading needs cluster level %d, and the cluster is at level "
@@ -171,11 +139,10 @@ static bool has_volumes(const struct config *c, const struct config_fs *fs)
 		if (config_fs_spreads_to(fs, &c->fs[i]) &&
 		    c->fs[i].nr_in_sync < MIN(c->fs[i].nr_members, fs->copies))
 			return false;
-	return fs->spread == SPREAD_ON && config_nr_volumes(c, fs->copies);
+	return fs->spread != SPREAD_ON || config_nr_volumes(c, fs->copies);
 }
 
-/* What is written after the command should be spread at once. */
-static void await_volumes(struct cli_node *n, uint32_t id)
+void fs_spread_await_volumes(struct cli_node *n, uint32_t id)
 {
 	for (int ms = 0; ms < VOLUMES_MS && fs_refresh(n) == 0; ms += FS_LOOK_MS) {
 		const struct config_fs *fs = config_fs_by_id(n->config, id);
@@ -183,38 +150,6 @@ static void await_volumes(struct cli_node *n, uint32_t id)
 		if (!fs || has_volumes(n->config, fs))
 			return;
 		fs_pause();
-	}
-}
-
-/* Returns the exit status. */
-static int await_return(struct cli_node *n, const char *name, uint32_t id)
-{
-	uint64_t left = UINT64_MAX, moved_ms = monotonic_ms();
-	char size[UNITS_LEN];
-
-	for (;; poll(NULL, 0, SHOW_MS)) {
-		const bool has_quorum = fs_refresh(n) == 0;
-		const struct config_fs *fs = config_fs_by_id(n->config, id);
-		struct progress p = { .bytes = left, .error = ETIMEDOUT };
-
-		if (has_quorum && (!fs || fs->spread == SPREAD_ON)) {
-			print_error("cfs fs: another command has destroyed %s, or lets it spread\n",
-				    name);
-			return 1;
-		}
-		if (has_quorum && ask_progress(n, fs, &p) && p.is_current && !p.bytes)
-			return 0;
-		if (p.bytes != left) {
-			printf("%s: %s still on data volumes\n", name, units_size(p.bytes, size));
-			fflush(stdout);
-			left = p.bytes;
-			moved_ms = monotonic_ms();
-		} else if (p.error && monotonic_ms() > moved_ms + STUCK_MS) {
-			print_error("cfs fs: the data of %s does not return: %s. Its server keeps "
-				    "trying: see cfs status, or set spread=on again\n",
-				    name, strerror(p.error));
-			return 1;
-		}
 	}
 }
 
@@ -227,39 +162,31 @@ static void warn_of_one_replica(const char *name)
 
 int fs_spread_set(struct cli_node *n, const struct fs_args *a, uint32_t id, uint64_t mode)
 {
-	const struct config_fs *fs;
-	int r;
-
-	if (n->config->level < CONFIG_SPREAD_LEVEL && mode == SPREAD_OFF)
+	(void)a;
+	if (n->config->level < CONFIG_SPREAD_LEVEL)
 		return 0;
-	if (!has_level(n->config))
-		return 1;
-	r = cli_order(n, CMD_fs_set_spread, &(struct cmd_fs_set_spread){ id, (uint8_t)mode });
-	if (!r && mode == SPREAD_ON && !a->no_wait)
-		await_volumes(n, id);
-	if (!r && mode == SPREAD_OFF && !a->no_wait)
-		r = await_return(n, a->words[0], id);
-	r = r ?: fs_refresh(n);
-	fs = config_fs_by_id(n->config, id);
-	if (r || !fs)
-		return r;
-	if (mode == SPREAD_ON && fs->copies == 1)
-		warn_of_one_replica(fs->name);
-	printf("%s: spreading is ", fs->name);
-	print_state(n, fs);
-	return 0;
+	return cli_order(n, CMD_fs_set_spread, &(struct cmd_fs_set_spread){ id, (uint8_t)mode });
+}
+
+/* A creation that was cut short leaves a filesystem without path or files, and with spread=off. */
+static bool is_half_made(const struct cli_node *n, const struct config_fs *fs)
+{
+	_cleanup_free_ struct msg_fs_stat_rep *st = fs_ask_stat(n, fs->server, fs->id);
+
+	return fs->spread == SPREAD_OFF && strcmp(fs->parent, CONFIG_NO_PARENT) != 0 && st &&
+	       st->usage.files == 1;
 }
 
 static bool choose_mode(const struct cli_node *n, const struct fs_args *a, uint8_t *ret_mode)
 {
-	uint64_t mode = SPREAD_OFF;
+	const struct config_fs *old = config_fs_by_name(n->config, a->words[0]);
+	uint64_t mode = old ? old->spread : SPREAD_OFF;
 
 	/* A filesystem that is only attached again keeps its setting. */
-	if (!a->spread && n->config->level >= CONFIG_SPREAD_LEVEL &&
-	    !config_fs_by_name(n->config, a->words[0]))
+	if (!a->spread && n->config->level >= CONFIG_SPREAD_LEVEL && (!old || is_half_made(n, old)))
 		return spread_mode_default("fs", ret_mode);
 	if (a->spread && spread_mode_parse(a->spread, &mode) && mode != SPREAD_OFF &&
-	    !has_level(n->config))
+	    !fs_spread_has_level(n->config))
 		return false;
 	*ret_mode = (uint8_t)mode;
 	return true;
@@ -284,11 +211,9 @@ bool fs_spread_differs(const struct fs_args *a, const struct config_fs *fs)
 	       (mode != SPREAD_AUTO || fs->spread != SPREAD_ON);
 }
 
-void fs_spread_tell_copies(const struct config_fs *fs, unsigned copies)
+void fs_spread_check_copies(const struct config_fs *fs)
 {
-	printf("Its spread data follows in the background: cfs fs show %s has the progress\n",
-	       fs->name);
-	if (copies == 1)
+	if (fs->spread == SPREAD_ON && fs->copies == 1)
 		warn_of_one_replica(fs->name);
 }
 
@@ -303,8 +228,6 @@ int fs_spread_after_set(struct cli_node *n, const struct fs_args *a, uint32_t id
 	char time[UNITS_LEN];
 	int r;
 
-	if (!has_level(n->config))
-		return 1;
 	r = cli_order(n, CMD_fs_set_spread_after,
 		      &(struct cmd_fs_set_spread_after){ id, (uint32_t)seconds });
 	if (r < 0)

@@ -14,14 +14,19 @@ bool fs_spread_choose(const struct cli_node *n, const struct fs_args *a, unsigne
 		      uint8_t *ret_mode);
 /* Does --spread ask for another mode than FS has? */
 bool fs_spread_differs(const struct fs_args *a, const struct config_fs *fs);
-/* Says what another number of COPIES means for a filesystem that spreads. */
-void fs_spread_tell_copies(const struct config_fs *fs, unsigned copies);
+/* False after saying that the cluster cannot spread yet. */
+bool fs_spread_has_level(const struct config *c);
+/* Warns if FS spreads with a single replica. */
+void fs_spread_check_copies(const struct config_fs *fs);
+/* Waits a moment, so that what is written after the command spreads at once. */
+void fs_spread_await_volumes(struct cli_node *n, uint32_t id);
+/* For cfs fs set. */
+void fs_spread_tell(const struct cli_node *n, const struct config_fs *fs);
 
-/* The pools that may have objects of FS, as bits 1 << copies. */
-unsigned fs_spread_pools(const struct cli_node *n, const struct config_fs *fs);
 /* For cfs fs show, and its JSON. */
-void fs_spread_show(const struct cli_node *n, const struct config_fs *fs);
+void fs_spread_show(const struct config *c, const struct config_fs *fs,
+		    const struct data_report *data);
 void fs_spread_add_settings(const struct config_fs *fs, json_t *row);
-void fs_spread_add_progress(const struct cli_node *n, const struct config_fs *fs, json_t *row);
+void fs_spread_add_progress(const struct data_report *data, json_t *row);
 
 #endif

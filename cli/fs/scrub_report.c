@@ -20,6 +20,8 @@ enum scrub_result scrub_result_of(const struct integrity *it)
 		return SCRUB_RESULT_UNKNOWN;
 	if (!it->last.started_s)
 		return SCRUB_RESULT_NONE;
+	if (it->has_unchecked_volume)
+		return SCRUB_RESULT_INCOMPLETE;
 	return scrub_run_is_complete(&it->last) ? SCRUB_RESULT_CLEAN : SCRUB_RESULT_INCOMPLETE;
 }
 
@@ -49,7 +51,8 @@ static void print_findings(FILE *out, const struct scrub_run *run)
 			PLURAL(run->blocks_uncertain));
 	if (run->blocks_lost)
 		fprintf(out,
-			"  LOST: %" PRIu64 " block%s, damaged on every replica that was read. "
+			"  LOST: %" PRIu64
+			" block%s, damaged on every replica that was read, or missing. "
 			"Reading a lost block fails with EIO.\n",
 			PLURAL(run->blocks_lost));
 	if (run->blocks_in_conflict)
@@ -78,9 +81,8 @@ static void print_findings(FILE *out, const struct scrub_run *run)
 	if (run->incomplete_steps)
 		fprintf(out,
 			"  INCOMPLETE: a replica was away, too old or unreadable for some or all "
-			"of "
-			"the scrub, so its data was not checked. Scrub again when all replicas are "
-			"up, upgraded and in sync.\n");
+			"of the scrub, or a tier did not answer, so some data was not checked. "
+			"Scrub again when cfs status reports no such problem.\n");
 }
 
 static void print_runs(FILE *out, const struct integrity *it)
@@ -190,7 +192,7 @@ void scrub_report_print(FILE *out, const struct integrity *it, const struct scru
 		[SCRUB_RESULT_DAMAGED] = "DAMAGE REMAINS",
 	};
 	const enum scrub_result result = scrub_result_of(it);
-	char time[UNITS_LEN];
+	char time[UNITS_LEN], size[UNITS_LEN];
 
 	fprintf(out, "%s: %s\n", it->name,
 		result == SCRUB_RESULT_CLEAN && it->last.blocks_uncertain ?
@@ -198,6 +200,14 @@ void scrub_report_print(FILE *out, const struct integrity *it, const struct scru
 			titles[result]);
 	print_runs(out, it);
 	print_server_faults(out, it);
+	if (it->missing)
+		fprintf(out,
+			"  MISSING: data volumes or tiers lack %s of its data. For a full list of "
+			"the files, run cfs fs lost-files %s.\n",
+			units_size(it->missing, size), it->name);
+	if (it->has_unchecked_volume)
+		fprintf(out,
+			"  Some of its data lies on data volumes that were not fully checked.\n");
 	if (it->has_damaged_volume)
 		fprintf(out,
 			"  Its large files may have parts on the damaged data volumes below.\n");
@@ -234,6 +244,7 @@ json_t *scrub_report_json(const struct integrity *it, const struct scrub_paths *
 		json_array_append_new(files,
 				      json_pack("{s:I, s:s?}", "inode", (json_int_t)f->st_ino,
 						"path", *f->path ? ESCAPED_PATH(f->path) : NULL));
+	json_object_set_new(object, "missing", json_integer((json_int_t)it->missing));
 	json_object_set_new(object, "files", files);
 	return object;
 }

@@ -69,6 +69,10 @@ int integrity_parse(struct integrity *it, const char *text, size_t len)
 	get_number(json_object_get(snapshots, "newest"), &new.snapshots.newest_s);
 	get_number(json_object_get(snapshots, "mode"), &new.snapshots.mode);
 	new.snapshots.is_interrupted = json_is_true(json_object_get(snapshots, "interrupted"));
+	snprintf(new.snapshots.problem, sizeof(new.snapshots.problem), "%s",
+		 json_string_value(json_object_get(snapshots, "problem")) ?: "");
+	new.is_checking_objects = json_is_false(json_object_get(state, "objects_checked"));
+	new.has_checked_objects = json_is_true(json_object_get(state, "objects_checked"));
 	new.is_unreadable = json_is_true(json_object_get(state, "unreadable"));
 	if (new.last.started_s && !json_is_true(json_object_get(state, "files_checked")))
 		new.last.incomplete_steps++;

@@ -50,7 +50,9 @@ struct integrity {
 	uint32_t fs; /* 0: integrity_ask() passes this entry over */
 	char name[CONFIG_NAME_MAX];
 	bool is_data;
-	bool has_damaged_volume; /* among those that it uses; set by cfs scrub */
+	bool has_damaged_volume,
+		has_unchecked_volume; /* among those that it uses; set by cfs scrub */
+	uint64_t missing; /* bytes; the caller copies them from the account (data_report.h) */
 	/* For the server. Becomes SCRUB_QUERY when the server has carried it out. */
 	enum scrub_action action;
 	uint64_t value;
@@ -65,7 +67,10 @@ struct integrity {
 		uint64_t count, newest_s;
 		uint64_t mode; /* enum snapshot_mode */
 		bool is_interrupted; /* a receive or a rollback */
+		char problem[256]; /* why the schedule has stopped, with the remedy; "": it has not
+				    */
 	} snapshots;
+	bool is_checking_objects, has_checked_objects; /* for SCRUB_CHECK_OBJECTS */
 	bool is_unreadable; /* a part of the server's replica */
 	bool has_failed_sync; /* so every fsync fails */
 	struct replica_damage replicas[CONFIG_MEMBERS_MAX];
@@ -112,10 +117,15 @@ static inline uint64_t integrity_nr_waiting(const struct integrity *it)
 }
 
 /* What a scrub has left counts until the next scrub ends without it. */
-static inline bool integrity_is_damaged(const struct integrity *it)
+static inline bool integrity_has_bad_blocks(const struct integrity *it)
 {
 	return scrub_run_left_damage(&it->last) || scrub_run_left_damage(&it->running) ||
 	       integrity_nr_waiting(it) || it->is_unreadable || it->has_failed_sync;
+}
+
+static inline bool integrity_is_damaged(const struct integrity *it)
+{
+	return integrity_has_bad_blocks(it) || it->missing;
 }
 
 #endif

@@ -5,6 +5,7 @@
 
 #include "cluster/lease/placement.h"
 #include "common/encoding/json.h"
+#include "fs/objects/data_account.h"
 
 static inline const char *node_name_or(const struct config *c, uint32_t id, const char *unknown)
 {
@@ -39,16 +40,6 @@ static inline bool node_is_up(const struct config *c, uint32_t id)
 static inline const char *fs_noun(const struct config_fs *fs)
 {
 	return fs->is_data ? "data volume" : "filesystem";
-}
-
-/* Those that are in sync and up. The last ones in sync stay so when they die. */
-static inline size_t replicas_ready(const struct config *c, const struct config_fs *fs)
-{
-	size_t nr = 0;
-
-	for (size_t i = 0; i < fs->nr_in_sync; i++)
-		nr += node_is_up(c, fs->in_sync[i]);
-	return nr;
 }
 
 /* How many FS should have, given the nodes. */

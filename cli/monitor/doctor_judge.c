@@ -25,8 +25,10 @@ static const char *name_at(const struct doctor *d, size_t node)
 
 /* ---- the cluster, and the nodes that sent no facts ---- */
 
-static const char *remedy_for(const char *kind)
+static const char *remedy_for(const json_t *problem)
 {
+	const char *kind = field_text(problem, "kind");
+
 	if (strcmp(kind, "node_down") == 0)
 		return "Start cfsd there, or repair its network.";
 	if (strcmp(kind, "damage") == 0)
@@ -40,7 +42,7 @@ static const char *remedy_for(const char *kind)
 		return "cfs tier set changes a tier's address and credentials.";
 	if (strcmp(kind, "job_down") == 0)
 		return "cfs job list says why.";
-	return "cfs status and cfs fs list give cause and remedy.";
+	return field_text(problem, "remedy");
 }
 
 static void check_cluster(struct doctor *d)
@@ -56,7 +58,7 @@ static void check_cluster(struct doctor *d)
 		    strcmp(kind, "disk_failed") != 0 && strcmp(kind, "corosync") != 0)
 			doctor_report(d, DOCTOR_PROBLEM, NULL,
 				      json_incref(json_object_get(problem, "text")),
-				      remedy_for(kind));
+				      remedy_for(problem));
 	}
 }
 

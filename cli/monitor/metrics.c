@@ -163,7 +163,7 @@ static const char *const fs_metrics[][2] = {
 	[REPLICAS_DUE] = { "cfs_filesystem_replicas_wanted",
 			   "Replicas that the filesystem should have, given the nodes." },
 	[REPLICAS_READY] = { "cfs_filesystem_replicas_in_sync",
-			     "Replicas that are in sync, on nodes that are up." },
+			     "Replicas of its worst protected data that are up and in sync." },
 	[USED] = { "cfs_filesystem_used_bytes", "Space that one copy of the files takes." },
 	[FILES] = { "cfs_filesystem_files", "Number of inodes." },
 	[REQUESTS] = { "cfs_filesystem_requests_per_second", "Recent load of the server." },
@@ -181,9 +181,9 @@ static int64_t fs_value(const struct status *s, enum fs_metric metric, size_t fs
 	case EPOCH:
 		return (int64_t)f->epoch;
 	case REPLICAS_DUE:
-		return (int64_t)replicas_due(s->config, f);
+		return s->data.v[fs].due;
 	case REPLICAS_READY:
-		return (int64_t)replicas_ready(s->config, f);
+		return s->data.v[fs].account.fewest_replicas;
 	case USED:
 		return usage ? (int64_t)usage->bytes : -1;
 	case FILES:
@@ -243,6 +243,40 @@ static void write_filesystems(struct writer *w)
 			       node_name_or(w->s->config, fs->server, ""));
 }
 
+enum data_metric { ON_VOLUMES, IN_TIERS, UNDER_REPLICATED, TO_MOVE, MISSING };
+
+static const char *const data_metrics[][2] = {
+	[ON_VOLUMES] = { "cfs_filesystem_spread_bytes", "Data on data volumes." },
+	[IN_TIERS] = { "cfs_filesystem_tier_bytes", "Data in tiers." },
+	[UNDER_REPLICATED] = { "cfs_filesystem_under_replicated_bytes",
+			       "Spread data with fewer replicas than wanted." },
+	[TO_MOVE] = { "cfs_filesystem_to_move_bytes",
+		      "Data that has to move because a setting has changed." },
+	[MISSING] = { "cfs_filesystem_missing_bytes",
+		      "Data that its data volume or tier no longer has." },
+};
+
+static void write_data(struct writer *w)
+{
+	for (enum data_metric m = 0; m < ARRAY_LEN(data_metrics); m++) {
+		begin(w, data_metrics[m][0], data_metrics[m][1]);
+		for (size_t i = 0; i < w->s->data.nr; i++) {
+			const struct config_fs *fs = &w->s->config->fs[i];
+			const struct data_report *d = &w->s->data.v[i];
+			const uint64_t values[] = {
+				[ON_VOLUMES] = d->account.volumes.bytes,
+				[IN_TIERS] = d->account.tiers.bytes,
+				[UNDER_REPLICATED] = data_account_below(&d->account, d->due),
+				[TO_MOVE] = data_account_leaving(&d->account),
+				[MISSING] = d->account.missing,
+			};
+
+			if (fs->copies && !fs->is_data && !d->err)
+				SAMPLE(w, values[m], "filesystem", fs->name);
+		}
+	}
+}
+
 static void write_external(struct writer *w)
 {
 	const char *fs, *node;
@@ -263,6 +297,7 @@ enum scrub_metric {
 	DATA_LOSS,
 	SNAPSHOTS,
 	NEWEST_SNAPSHOT,
+	SCHEDULE_STOPPED,
 	READ_ONLY,
 	INTERVAL,
 	RUNNING,
@@ -284,6 +319,8 @@ static const char *const scrub_metrics[][2] = {
 	[SNAPSHOTS] = { "cfs_filesystem_snapshots", "Snapshots of the filesystem." },
 	[NEWEST_SNAPSHOT] = { "cfs_snapshot_newest_timestamp_seconds",
 			      "When the newest snapshot was taken." },
+	[SCHEDULE_STOPPED] = { "cfs_snapshot_schedule_stopped",
+			       "1 if the schedule cannot take a snapshot that is due." },
 	[READ_ONLY] = { "cfs_filesystem_read_only",
 			"1 during a rollback or a receive, and after a receive." },
 	[INTERVAL] = { "cfs_scrub_interval_seconds", "Time between automatic scrubs; 0: off." },
@@ -314,6 +351,7 @@ static int64_t scrub_value(const struct integrity *it, enum scrub_metric metric)
 		[DATA_LOSS] = it->loss.causes != 0,
 		[SNAPSHOTS] = it->snapshots.count,
 		[NEWEST_SNAPSHOT] = it->snapshots.newest_s,
+		[SCHEDULE_STOPPED] = *it->snapshots.problem != 0,
 		[READ_ONLY] = it->snapshots.mode != 0,
 		[INTERVAL] = it->interval_s,
 		[RUNNING] = it->running.started_s != 0,
@@ -377,7 +415,7 @@ static void write_scrubs(struct writer *w)
 			else if (value >= 0)
 				SAMPLE(w, (uint64_t)value, "filesystem", w->s->integrity[i].name);
 		}
-		if (of_volumes >= 0 && m != SNAPSHOTS && m != READ_ONLY)
+		if (of_volumes >= 0 && m != SNAPSHOTS && m != SCHEDULE_STOPPED && m != READ_ONLY)
 			SAMPLE(w, (uint64_t)of_volumes, "filesystem", CONFIG_ALL_VOLUMES);
 	}
 	begin(w, "cfs_replica_repaired_blocks_total",
@@ -584,6 +622,7 @@ void metrics_write(FILE *out, const struct status *s)
 	write_nodes(&w);
 	write_disks(&w);
 	write_filesystems(&w);
+	write_data(&w);
 	write_latencies(&w);
 	write_scrubs(&w);
 	write_external(&w);

@@ -69,6 +69,14 @@ groups:
           summary: "Filesystem {{ $labels.filesystem }} has lost data"
           description: cfs status says how, and cfs fs acknowledge-loss ends this alert.
 
+      - alert: CfsSnapshotsStopped
+        expr: max by (cluster, filesystem) (cfs_snapshot_schedule_stopped) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The snapshot schedule of {{ $labels.filesystem }} has stopped"
+          description: cfs status gives the cause and the remedy.
+
       - alert: CfsDiskCorruptsData
         expr: max by (cluster, node) (increase(cfs_replica_repaired_blocks_total[1d])) > 0
         labels: {severity: warning}

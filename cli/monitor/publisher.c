@@ -91,7 +91,7 @@ static void add_status(json_t *report, struct cli_node *n, struct status *s)
 	add_form(report, PUBLISHED_METRICS, print_metrics, s);
 	config_set(&n->config, s->config);
 	if (s->quorum)
-		fs_list_publish(n, &s->usages, s->shared, report);
+		fs_list_publish(n, &s->usages, &s->data, s->shared, report);
 }
 
 /* The client puts its own verb in front of the message. */

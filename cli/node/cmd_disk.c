@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/fs/fs.h"
 #include "cli/lib/args.h"
 #include "cli/lib/ask.h"
 #include "cli/lib/bar.h"
@@ -23,14 +24,6 @@ struct disk_args {
 };
 
 /* ---- list ---- */
-
-static bool has_node(const json_t *disks, const char *node)
-{
-	for (size_t i = 0; i < json_array_size(disks); i++)
-		if (field_is(json_array_get(disks, i), "node", node))
-			return true;
-	return false;
-}
 
 static int print_list(json_t *disks, const char *node, bool as_json)
 {
@@ -66,7 +59,7 @@ static int list(const struct cli_node *n, const char *node, bool as_json)
 	for (size_t i = 0; !node && i < n->config->nr_nodes; i++) {
 		const struct config_node *other = &n->config->nodes[i];
 
-		if (other->state != NODE_NEVERUP && !has_node(disks, other->name))
+		if (other->state != NODE_NEVERUP && !disks_has_node(disks, other->name))
 			print_error("cfs disk: %s has not listed its disks: see cfs status\n",
 				    other->name);
 	}
@@ -181,6 +174,30 @@ static bool set_dir(struct target *t, const char *dir)
 	return true;
 }
 
+/* The configuration is from before the order. */
+static void tell_given_up(const struct target *t, const json_t *disk)
+{
+	const struct config *c = t->cli->config;
+	const json_t *name;
+	DATA_REPORTS(data);
+	size_t i;
+
+	if (!*field_text(disk, "error"))
+		return;
+	data_reports_ask(t->cli, c, NULL, &data);
+	json_array_foreach(json_object_get(disk, "replicas"), i, name) {
+		const struct config_fs *fs = config_fs_by_name(c, json_string_value(name) ?: "");
+
+		if (!fs || fs->nr_members == 1 || fs->nr_in_sync > 1 ||
+		    !config_fs_in_sync(fs, t->node->id))
+			continue;
+		printf("%s %s continues with a stale replica, and LOSES the later changes\n",
+		       fs_noun(fs), fs->name);
+		if (fs->is_data)
+			fs_data_print_users(t->cli, &data, fs);
+	}
+}
+
 static int change(struct target *t, const struct disk_args *a)
 {
 	const bool adds = !strcmp(a->subcommand, "add");
@@ -189,6 +206,8 @@ static int change(struct target *t, const struct disk_args *a)
 
 	if (!disks)
 		return 1;
+	if (a->gives_up)
+		tell_given_up(t, find(disks, t->dir));
 	if (!adds && !a->no_wait)
 		return wait_until_empty(t);
 	printf("%s on %s %s\n", ESCAPED_PATH(t->dir), t->node->name,

@@ -17,6 +17,9 @@ bool disks_ask_has_failed(const struct cli_node *n, uint32_t node, const char *f
 void disks_print_table(const json_t *disks);
 /* A paragraph for each disk that needs the administrator. */
 void disks_print_problems(const json_t *disks);
+/* For the failed disk at that INDEX, as a sentence. */
+const char *disks_remedy(const json_t *disks, size_t index);
+bool disks_has_node(const json_t *disks, const char *node);
 bool disks_has_node_with_several(const json_t *disks);
 /* Is the replica of FS on a failed disk of NODE? */
 bool disks_has_failed(const json_t *disks, const char *node, const char *fs);

@@ -53,13 +53,29 @@ void disks_print_problems(const json_t *disks)
 		const char *node = field_text(disk, "node");
 
 		if (*field_text(disk, "error"))
-			printf("\nDISK FAILED: %s on %s: %s. Bring it back, or run cfs disk remove "
-			       "there.\n",
-			       dir, node, field_text(disk, "error"));
+			printf("\nDISK FAILED: %s on %s: %s. %s\n", dir, node,
+			       field_text(disk, "error"), disks_remedy(disks, i));
 		if (*field_text(disk, "obstacle"))
 			printf("\nThe disk %s on %s waits, because %s.\n", dir, node,
 			       field_text(disk, "obstacle"));
 	}
+}
+
+/* A node lists its state directory first. */
+const char *disks_remedy(const json_t *disks, size_t index)
+{
+	if (index && field_is(json_array_get(disks, index - 1), "node",
+			      field_text(json_array_get(disks, index), "node")))
+		return "Bring it back, or run cfs disk remove there.";
+	return "Repair that disk: the node cannot work without it.";
+}
+
+bool disks_has_node(const json_t *disks, const char *node)
+{
+	for (size_t i = 0; i < json_array_size(disks); i++)
+		if (field_is(json_array_get(disks, i), "node", node))
+			return true;
+	return false;
 }
 
 bool disks_has_node_with_several(const json_t *disks)

@@ -8,7 +8,6 @@
 #include "cli/lib/drift.h"
 #include "cli/lib/lookup.h"
 #include "cli/lib/reach.h"
-#include "cli/lib/spread_stats.h"
 #include "cli/status/disks.h"
 #include "cli/status/latencies.h"
 #include "cli/status/tiers.h"
@@ -65,22 +64,6 @@ static int ask_disks(const struct cli_node *n, struct status *s, int *node_errs)
 	return s->disks ? 0 : -ENOMEM;
 }
 
-enum { SPREAD_STAT_MS = 2000 };
-
-static void note_stuck_moves(void *ctx, const struct config_fs *fs,
-			     const struct msg_spread_stat_rep *rep)
-{
-	const char *remedy = rep->error == ENOSPC ? "delete files or add a disk" :
-			     rep->error == EIO || rep->error == ENOENT ?
-						    "run cfs scrub and cfs fs lost-files" :
-						    "check the data volumes and tiers";
-
-	if (*rep->stuck)
-		json_array_append_new(ctx,
-				      json_sprintf("filesystem %s cannot %s (%s): %s", fs->name,
-						   rep->stuck, strerror((int)rep->error), remedy));
-}
-
 static int ask_storage(const struct cli_node *n, struct status *s)
 {
 	const struct config *c = s->config;
@@ -92,11 +75,12 @@ static int ask_storage(const struct cli_node *n, struct status *s)
 	for (size_t i = 0; i < c->nr_nodes; i++)
 		node_errs[i] = known_obstacle(s, n->id.id, i);
 	s->tier_problems = tiers_ask_problems(n, c, node_errs);
-	s->stuck_moves = json_array();
-	if (c->nr_volumes_made)
-		spread_stats_ask(n, c, node_errs, SPREAD_STAT_MS, note_stuck_moves, s->stuck_moves);
-	for (size_t i = 0; i < c->nr_fs; i++)
+	if (data_reports_ask(n, c, node_errs, &s->data) < 0)
+		return -ENOMEM;
+	for (size_t i = 0; i < c->nr_fs; i++) {
 		s->integrity[i].fs = c->fs[i].copies ? c->fs[i].id : 0;
+		s->integrity[i].missing = s->data.v[i].account.missing;
+	}
 	return integrity_ask(n, c, node_errs, s->integrity, c->nr_fs) ?: ask_disks(n, s, node_errs);
 }
 
@@ -239,7 +223,7 @@ void status_free_p(struct status **slot)
 	json_decref(s->disks);
 	json_decref(s->transports);
 	json_decref(s->tier_problems);
-	json_decref(s->stuck_moves);
+	data_reports_release(&s->data);
 	json_decref(s->problems);
 	free(s);
 }

@@ -7,6 +7,7 @@
 #define CFS_CLI_STATUS_H
 
 #include "cli/status/health_report.h"
+#include "cli/lib/data_report.h"
 #include "cli/lib/integrity.h"
 #include "cli/lib/job_state.h"
 #include "cli/status/upgrade_rest.h"
@@ -40,7 +41,7 @@ struct status {
 	/* For each filesystem; an external one has fs 0. NULL without a quorum. */
 	struct integrity *integrity;
 	json_t *disks; /* cli/status/disks.h; NULL without a quorum */
-	json_t *stuck_moves; /* a sentence for each filesystem whose spread data cannot move */
+	struct data_reports data; /* empty without a quorum */
 	json_t *tier_problems; /* cli/status/tiers.h; NULL without a quorum */
 	struct job_summary *jobs; /* for each declared job; NULL without a quorum */
 	struct usages usages; /* empty before status_ask_usages() */

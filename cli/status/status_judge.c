@@ -2,11 +2,15 @@
 /* Decides whether the cluster is healthy, degraded or down. cfs-status(1) has the rules. */
 #include <errno.h>
 #include <stdarg.h>
+#include <string.h>
 
 #include "cli/lib/json.h"
 #include "cli/lib/lookup.h"
+#include "cli/lib/units.h"
+#include "cli/status/disks.h"
 #include "cli/status/status.h"
 #include "cluster/config/config_spread.h"
+#include "wire/disks.h"
 
 #define READ_SERVER_LOG "Read the log of cfsd on the server."
 
@@ -156,15 +160,64 @@ static void judge_tiers(struct status *s)
 		       "%s", json_string_value(text));
 }
 
+static const char *stuck_move_remedy(int error)
+{
+	if (error == ENOSPC)
+		return "delete files or add a disk";
+	return error == EIO || error == ENOENT ? "run cfs scrub and cfs fs lost-files" :
+						 "check the data volumes and tiers";
+}
+
+/* A data volume that lacks some of its own replicas has a report of its own. */
 static void judge_spreading(struct status *s)
 {
-	const json_t *text;
-	size_t i;
+	for (size_t i = 0; i < s->data.nr; i++) {
+		const struct data_report *d = &s->data.v[i];
+		const uint64_t lacking = data_account_set_below(&d->account, d->due);
+		const char *name = s->config->fs[i].name;
+		char size[UNITS_LEN];
 
-	json_array_foreach(s->stuck_moves, i, text)
-		report(s, STATUS_DEGRADED, "spreading",
-		       json_string("Remove the cause; the data then moves by itself."), "%s",
-		       json_string_value(text));
+		if (*d->stuck)
+			report(s, STATUS_DEGRADED, "spreading",
+			       json_string("Remove the cause; the data then moves by itself."),
+			       "filesystem %s cannot %s (%s): %s", name, d->stuck,
+			       strerror(d->move_error), stuck_move_remedy(d->move_error));
+		if (lacking)
+			report(s, STATUS_DEGRADED, "under_replicated",
+			       json_sprintf("Wait until it has been copied: cfs fs show %s shows "
+					    "the progress.",
+					    name),
+			       "filesystem %s has %s with fewer than %u replicas", name,
+			       units_size(lacking, size), d->due);
+	}
+}
+
+static void judge_missing(struct status *s)
+{
+	for (size_t i = 0; i < s->data.nr; i++) {
+		const char *name = s->config->fs[i].name;
+		char size[UNITS_LEN];
+
+		if (s->data.v[i].account.missing)
+			report(s, STATUS_DEGRADED, "missing",
+			       json_sprintf("Restore or remove the files that cfs fs lost-files %s "
+					    "names, remove the snapshots that have them, and run "
+					    "cfs scrub %s.",
+					    name, name),
+			       "filesystem %s lacks %s of its data", name,
+			       units_size(s->data.v[i].account.missing, size));
+	}
+}
+
+static void judge_schedules(struct status *s)
+{
+	for (size_t i = 0; s->integrity && i < s->config->nr_fs; i++)
+		if (*s->integrity[i].snapshots.problem)
+			report(s, STATUS_DEGRADED, "snapshot_schedule",
+			       json_string(
+				       "Remove the cause; the schedule then continues by itself."),
+			       "the snapshot schedule of %s has stopped: %s", s->config->fs[i].name,
+			       s->integrity[i].snapshots.problem);
 }
 
 static void judge_disks(struct status *s)
@@ -175,7 +228,7 @@ static void judge_disks(struct status *s)
 	json_array_foreach(s->disks, i, disk)
 		if (*field_text(disk, "error"))
 			report(s, STATUS_DEGRADED, "disk_failed",
-			       json_string("Bring it back, or run cfs disk remove there."),
+			       json_string(disks_remedy(s->disks, i)),
 			       "the disk %s of %s has failed: %s", field_text(disk, "dir"),
 			       field_text(disk, "node"), field_text(disk, "error"));
 }
@@ -229,19 +282,35 @@ static void judge_unchecked(struct status *s)
 	for (size_t i = 0; s->integrity && s->verdict == STATUS_HEALTHY && i < s->config->nr_fs;
 	     i++) {
 		const struct integrity *it = &s->integrity[i];
+		const int err = it->err ?: i < s->data.nr ? s->data.v[i].err : 0;
 
-		if (it->fs && it->err && it->err != -ENOSYS)
+		if (it->fs && err && err != -ENOSYS)
 			report(s, STATUS_DEGRADED, "no_answer", json_string(READ_SERVER_LOG),
 			       "%s %s cannot be checked for damage, because %s %s",
 			       fs_noun(&s->config->fs[i]), it->name, it->server,
-			       integrity_err_text(it->err));
+			       integrity_err_text(err));
 	}
+}
+
+/* A node whose disk hangs still sends heartbeats for a while, so its replicas still count. */
+static void judge_silent_replicas(struct status *s)
+{
+	if (!s->disks || !s->integrity || s->config->level < DISKS_LEVEL)
+		return;
+	for (const struct integrity *it = s->integrity; it < s->integrity + s->config->nr_fs; it++)
+		for (size_t i = 0; s->verdict == STATUS_HEALTHY && i < it->nr_replicas; i++)
+			if (it->replicas[i].err == -ETIMEDOUT &&
+			    !disks_has_node(s->disks, it->replicas[i].name))
+				report(s, STATUS_DEGRADED, "no_answer",
+				       json_string("Check its disks, and the log of cfsd there."),
+				       "node %s has replicas, and does not answer",
+				       it->replicas[i].name);
 }
 
 static void judge_damage(struct status *s)
 {
 	for (size_t i = 0; s->integrity && i < s->config->nr_fs; i++)
-		if (integrity_is_damaged(&s->integrity[i]))
+		if (integrity_has_bad_blocks(&s->integrity[i]))
 			report_fs(s, STATUS_DEGRADED, "damage",
 				  json_sprintf("Run cfs scrub %s, which repairs what it can and "
 					       "lists the other files.",
@@ -337,12 +406,14 @@ void status_judge(struct status *s)
 	s->verdict = STATUS_HEALTHY;
 	judge_service(s);
 	judge_losses(s);
+	judge_missing(s);
 	judge_damage(s);
 	judge_restores(s);
 	judge_nodes(s);
 	judge_disks(s);
 	judge_tiers(s);
 	judge_spreading(s);
+	judge_schedules(s);
 	if (s->quorum)
 		judge_replicas(s);
 	judge_links(s);
@@ -350,6 +421,7 @@ void status_judge(struct status *s)
 	judge_votes(s);
 	judge_external(s);
 	judge_unchecked(s);
+	judge_silent_replicas(s);
 	judge_jobs(s);
 	count_further_volumes(s);
 }

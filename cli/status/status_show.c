@@ -57,6 +57,11 @@ static json_t *pack_fs(const struct status *s, size_t i)
 
 	integrity_add_json(s->integrity && s->integrity[i].fs ? &s->integrity[i] : &unknown,
 			   object);
+	if (!fs->is_data)
+		json_object_set_new(object, "data",
+				    data_report_json(c, fs->copies && i < s->data.nr ?
+								&s->data.v[i] :
+								NULL));
 	return object;
 }
 
@@ -215,7 +220,7 @@ static void print_damage(const struct status *s)
 		const struct integrity *it = &s->integrity[i];
 		const struct scrub_run *last = &it->last, *now = &it->running;
 
-		if (!integrity_is_damaged(it))
+		if (!integrity_has_bad_blocks(it))
 			continue;
 		printf("%sDAMAGE: %s %s.", nr++ ? "" : "\n", fs_noun(&s->config->fs[i]), it->name);
 		if (it->is_unreadable)
@@ -374,6 +379,17 @@ static void print_problems(const struct status *s)
 	}
 }
 
+static void print_kind(const struct status *s, const char *kind, const char *heading)
+{
+	const json_t *problem;
+	size_t i;
+
+	json_array_foreach(s->problems, i, problem)
+		if (field_is(problem, "kind", kind))
+			printf("\n%s: %s. %s\n", heading, field_text(problem, "text"),
+			       field_text(problem, "remedy"));
+}
+
 static void print_totals(const struct status *s)
 {
 	const uint64_t *sums = s->summary.sums.v;
@@ -496,8 +512,10 @@ static void print_table(const struct status *s, bool is_short)
 	print_corosync(s);
 	disks_print_problems(s->disks);
 	tiers_print_problems(s->tier_problems);
-	for (size_t i = 0; i < json_array_size(s->stuck_moves); i++)
-		printf("\nSPREADING: %s.\n", json_string_value(json_array_get(s->stuck_moves, i)));
+	print_kind(s, "missing", "MISSING DATA");
+	print_kind(s, "under_replicated", "TOO FEW REPLICAS");
+	print_kind(s, "spreading", "SPREADING");
+	print_kind(s, "snapshot_schedule", "SNAPSHOTS");
 	print_filling(s, max_names);
 	print_full(s, max_names);
 	status_print_space(s);

@@ -224,6 +224,20 @@ tests:
             exp_annotations:
               summary: "Filesystem root has damage that is not repaired"
               description: cfs scrub --status names the files and the remedy.
+  - name: a schedule that has stopped
+    interval: 1m
+    input_series:
+      - series: 'cfs_snapshot_schedule_stopped{cluster="c",filesystem="root"}'
+        values: 0 1x30
+    alert_rule_test:
+      - {alertname: CfsSnapshotsStopped, eval_time: 5m}
+      - alertname: CfsSnapshotsStopped
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: c, filesystem: root}
+            exp_annotations:
+              summary: "The snapshot schedule of root has stopped"
+              description: cfs status gives the cause and the remedy.
   - name: a loss, until it is acknowledged
     interval: 1m
     input_series:

@@ -29,7 +29,7 @@ prepare_level_9()
 }
 
 json_says() { on node1 cfs "${@:2}" --json | python3 -c "import json, sys; j = json.load(sys.stdin); print($1)"; } # EXPRESSION WORD...
-tier_holds() { (($(json_says 'j["bytes"]' tier show archive) >= $1)); } # BYTES
+tier_has_at_least() { (($(json_says 'j["bytes"]' tier show archive) >= $1)); } # BYTES
 added_disk_is_used() { [[ $(json_says '*[bool(d["replicas"]) for d in j if d["dir"] == "/run/added"]' disk list) == True ]]; }
 job_of_owner() { on node1 setpriv --reuid "$JOB_OWNER" --regid "$JOB_OWNER" --clear-groups env -C / cfs job "$@" </dev/null; }
 job_has_run() { (($(job_of_owner logs "$1" | grep -c "^$1 runs") >= $2)); } # JOB TIMES

@@ -55,7 +55,7 @@ start_from_fixture()
 	for pid in "${pids[@]}"; do wait "$pid"; done
 	eventually 60 "all replicas are in sync" all_in_sync
 	must_be "the level" "$(says node1 's["level"]')" "$level"
-	((level < 9)) || eventually 30 "the tier has the cold file" tier_holds 1
+	((level < 9)) || eventually 30 "the tier has the cold file" tier_has_at_least 1
 }
 
 # Each node serves the root filesystem in turn, so that every replica is read.

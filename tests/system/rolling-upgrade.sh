@@ -220,7 +220,7 @@ write_round() # NODE
 		on "$1" dd if="$out/round$round" of="/cluster/$fs/file" bs=3M conv=fsync status=none
 	done
 	eventually 60 "the file has spread" has_spread_more_than "$1" spread $((round * (2 << 20) - 1))
-	eventually 60 "the file is in the tier" tier_holds $((round * (2 << 20)))
+	eventually 60 "the file is in the tier" tier_has_at_least $((round * (2 << 20)))
 	for fs in spread cold; do on "$1" cfs snapshot create "$fs" "round$round" >/dev/null; done
 }
 

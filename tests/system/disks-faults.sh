@@ -18,6 +18,8 @@ crash_all()
 	for node in node1 node2 node3; do lab kill $node; done
 }
 
+# Each fault must hit the move of one chosen replica. Data volumes would move before it.
+export CFS_SPREAD=off
 lab up 3 --disk 200m
 eventually 60 "three replicas are in sync" copies_in_sync node1 3
 add_disk node1 a 1G

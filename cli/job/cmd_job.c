@@ -8,6 +8,7 @@
 #include "cli/job/options.h"
 #include "cli/job/show.h"
 #include "cli/job/wait.h"
+#include "cli/lib/changed.h"
 #include "cli/lib/cmd.h"
 #include "cli/lib/quantity.h"
 #include "common/array.h"
@@ -34,6 +35,26 @@ struct args {
 
 /* ---- arguments ---- */
 
+static bool has_disk(const struct job_settings *settings)
+{
+	for (size_t i = 0; i < settings->nr; i++)
+		if (settings->v[i].option == OPTION_KEY + UNIT_DISK)
+			return true;
+	return false;
+}
+
+/* Other nouns take count=3, which here would replace the job's command. */
+static void refuse_setting(struct argp_state *state, const char *word)
+{
+	const size_t len = strcspn(word, "=/");
+
+	if (!state->quoted && word[len] == '=')
+		usage_error(state,
+			    "%s would become the job's command: give a setting as an option, such "
+			    "as --count 3, and a command after --",
+			    word);
+}
+
 static void take_word(struct argp_state *state, const char *word, struct args *a)
 {
 	if (a->action == NO_ACTION) {
@@ -41,6 +62,8 @@ static void take_word(struct argp_state *state, const char *word, struct args *a
 			if (!strcmp(word, action_names[a->action]))
 				return;
 	} else if ((a->action == ADD || a->action == SET) && a->nr_words) {
+		if (a->action == SET && !has_disk(&a->settings))
+			refuse_setting(state, word);
 		/* All from here on is the command's. */
 		a->settings.command = &state->argv[state->next - 1];
 		state->next = state->argc;
@@ -151,6 +174,19 @@ static bool await(struct view *v, const struct change *change, const struct args
 	       job_wait(v, change->ids, change->nr_ids, GOAL_GLANCE, GLANCE_S);
 }
 
+static void print_changes(const struct config_job *old, const struct unit *u)
+{
+	_cleanup_free_ char *before = strndup(old->def->unit.p, old->def->unit.len);
+	struct wire_writer after = { 0 };
+
+	unit_format(u, &after);
+	if (!before || wire_put_bytes(&after, "", 1) < 0)
+		abort();
+	if (!changed_print(old->name, before, (const char *)after.buf))
+		printf("%s has these settings already\n", old->name);
+	wire_writer_release(&after);
+}
+
 static bool declare(struct view *v, struct declaration *all, size_t nr, const struct args *a,
 		    struct change *change)
 {
@@ -171,6 +207,8 @@ static bool declare(struct view *v, struct declaration *all, size_t nr, const st
 
 		if (a->action == APPLY)
 			printf("%s: %s%s\n", name, a->dry_run ? "would be " : "", d->outcome);
+		if (a->action == SET)
+			print_changes(config_job_by_name(before, d->owner, name), &d->unit);
 		watch(change, config_job_by_name(v->config, d->owner, name));
 	}
 	fflush(stdout);

@@ -93,6 +93,10 @@ int balance_set_program(const struct cli_node *n, const char *given, bool is_add
 		print_error("cfs balance: \"%.200s\": %s\n", given, problem);
 		return 1;
 	}
-	return order("balance", n, CMD_balance_program,
-		     &(struct cmd_balance_program){ program, is_added });
+	if (order("balance", n, CMD_balance_program,
+		  &(struct cmd_balance_program){ program, is_added }))
+		return 1;
+	printf("%s is %s the list of balanced programs\n", ESCAPED_PATH(program),
+	       is_added ? "on" : "off");
+	return 0;
 }

@@ -52,6 +52,19 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	return 0;
 }
 
+static int set_switch(const struct cli_node *n, const struct args *a)
+{
+	const char *state = a->action == ON ? "on" : "off";
+
+	if (balance_set_switch("balance", n, a->action == ON, a->words, a->nr_words))
+		return 1;
+	if (!a->nr_words)
+		printf("the cluster: balance=%s\n", state);
+	for (int i = 0; i < a->nr_words; i++)
+		printf("%s: balance=%s\n", config_node_called(n->config, a->words[i])->name, state);
+	return 0;
+}
+
 int cmd_balance(int argc, char **argv)
 {
 	_cleanup_free_ char **words = calloc((size_t)argc, sizeof(*words));
@@ -82,5 +95,5 @@ int cmd_balance(int argc, char **argv)
 		return 1;
 	if (a.action >= ADD)
 		return balance_set_program(&n, a.words[0], a.action == ADD);
-	return balance_set_switch("balance", &n, a.action == ON, a.words, a.nr_words);
+	return set_switch(&n, &a);
 }

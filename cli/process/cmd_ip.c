@@ -214,16 +214,22 @@ static void list_json(const struct config *c, const struct config_range *within)
 	cli_print_json(all);
 }
 
-static void print_range(const struct config_range *r)
+static void print_users(const struct config_range *r)
 {
 	char name[ID_TEXT_MAX];
 
-	printf("%-34s %s", RANGE_TEXT(r), r->everybody ? "everybody" : "root");
+	fputs(r->everybody ? "everybody" : "root", stdout);
 	for (uint32_t i = 0; i < r->users.n && !r->everybody; i++)
 		printf(", %s", id_name(true, r->users.v[i], name));
 	for (uint32_t i = 0; i < r->groups.n && !r->everybody; i++)
 		printf(", group %s", id_name(false, r->groups.v[i], name));
 	puts("");
+}
+
+static void print_range(const struct config_range *r)
+{
+	printf("%-34s ", RANGE_TEXT(r));
+	print_users(r);
 }
 
 static void list_text(const struct config *c, const struct config_range *within)
@@ -295,6 +301,12 @@ static int add(const struct cli_node *n, const struct config_range *r)
 		cli_explain("ip", n, e);
 	else
 		name_nodes_within(n->config, r);
+	if (e >= 0 && other) {
+		printf("%s: was for ", RANGE_TEXT(r));
+		print_users(other);
+		printf("%s: now for ", RANGE_TEXT(r));
+		print_users(r);
+	}
 	return e < 0;
 }
 

@@ -346,6 +346,8 @@ static int grace(struct args *a)
 
 	if (!a->value && !a->files)
 		return refuse("grace", "the grace period is missing: give a time such as 7d");
+	if (a->soft || a->soft_files)
+		return refuse("grace", "this sets no limit: give --soft and --soft-files to cfs quota set");
 	r = all ? 0 : resolve(a);
 	for (int i = 0; !r && i < (all ? 3 : 1); i++) {
 		if (all) {

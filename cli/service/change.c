@@ -365,8 +365,10 @@ int services_change(struct cli_node *n, struct service_reports *reports,
 			    "see cfs service list\n");
 	for (size_t i = 0; outcome <= SERVERS_START && i < nr; i++)
 		print_result(n->config, &after, &requests[i]);
-	if (outcome != REFUSED)
+	if (outcome != REFUSED) {
+		services_print_changes(before, n->config);
 		warn_of_dropped_nodes(n->config, before, reports);
+	}
 	service_reports_release(&after);
 	return outcome > SERVERS_START;
 }

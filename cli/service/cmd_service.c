@@ -121,14 +121,19 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	return 0;
 }
 
+/* --forwarding resets the server port, so it comes first wherever it was typed. */
 static bool apply_settings(const struct args *a, const struct config *c, struct service_spec *spec)
 {
 	char error[SERVICE_ERROR_MAX];
 
-	for (size_t i = 0; i < a->nr_settings; i++) {
-		if (!setting_apply(&a->settings[i], c, spec, error)) {
-			print_error("cfs service: %s\n", error);
-			return false;
+	for (int pass = 0; pass < 2; pass++) {
+		for (size_t i = 0; i < a->nr_settings; i++) {
+			if ((a->settings[i].option == OPTION_FORWARDING) != (pass == 0))
+				continue;
+			if (!setting_apply(&a->settings[i], c, spec, error)) {
+				print_error("cfs service: %s\n", error);
+				return false;
+			}
 		}
 	}
 	return true;

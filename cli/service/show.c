@@ -4,10 +4,12 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "cli/lib/changed.h"
 #include "cli/lib/json.h"
 #include "cli/lib/lookup.h"
 #include "cli/service/state.h"
 #include "cluster/config/service_text.h"
+#include "common/cleanup.h"
 #include "common/escape.h"
 
 static bool is_of(const struct config *c, const struct service_report *report,
@@ -169,6 +171,40 @@ void services_list(const struct config *c, const struct service_reports *reports
 		puts("The cluster has no services: see cfs service --help.");
 }
 
+static void print_settings(FILE *out, const struct config *c, const struct config_service *s)
+{
+	service_print_settings(out, c, s);
+	if (s->port)
+		fprintf(out, "%-16s%s\n", "check", s->check[0] ? ESCAPED_PATH(s->check) : "none");
+}
+
+static char *settings_text(const struct config *c, const struct config_service *s)
+{
+	char *text = NULL;
+	size_t len;
+	FILE *out = open_memstream(&text, &len);
+
+	if (!out)
+		abort();
+	print_settings(out, c, s);
+	if (fclose(out))
+		abort();
+	return text;
+}
+
+void services_print_changes(const struct config *before, const struct config *c)
+{
+	for (size_t i = 0; i < c->nr_services; i++) {
+		const struct config_service *s = &c->services[i];
+		const struct config_service *old = config_service_by_id(before, s->id);
+		_cleanup_free_ char *old_text = old ? settings_text(before, old) : NULL;
+		_cleanup_free_ char *text = old ? settings_text(c, s) : NULL;
+
+		if (old)
+			changed_print(s->name, old_text, text);
+	}
+}
+
 void service_show(const struct config *c, const struct service_reports *reports,
 		  const struct config_service *s, bool as_json)
 {
@@ -183,9 +219,7 @@ void service_show(const struct config *c, const struct service_reports *reports,
 	if (director && s->port)
 		printf(", by %s", engine_of(config_vip_by_id(c, s->vip), director));
 	puts("");
-	service_print_settings(stdout, c, s);
-	if (s->port)
-		printf("%-16s%s\n", "check", s->check[0] ? ESCAPED_PATH(s->check) : "none");
+	print_settings(stdout, c, s);
 	printf("\n%-16s%-15s%6s  %11s\n", "NODE", "STATE", "WEIGHT", "CONNECTIONS");
 	for (const struct service_report *r = reports->v; r < reports->v + reports->nr; r++)
 		if (is_of(c, r, s))

@@ -8,6 +8,8 @@
 void services_list(const struct config *c, const struct service_reports *reports, bool as_json);
 void service_show(const struct config *c, const struct service_reports *reports,
 		  const struct config_service *s, bool as_json);
+/* Covers all services, because those of one address share some settings. */
+void services_print_changes(const struct config *before, const struct config *c);
 /* Prints the problems that S's nodes report, one a line. */
 void service_print_problems(const struct config *c, const struct service_reports *reports,
 			    const struct config_service *s);

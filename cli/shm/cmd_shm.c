@@ -125,6 +125,8 @@ static int set_mode(const char *path, mode_t mode)
 		print_error("cfs shm: %s: you may not change its mode; ask its owner\n", path);
 	else if (r < 0)
 		print_error("cfs shm: %s: %s\n", path, cfs_shm_strerror(r));
+	else
+		printf("%s: mode %03o\n", ESCAPED_PATH(path), (unsigned)mode);
 	return r < 0;
 }
 

@@ -15,6 +15,7 @@
 #include "cli/lib/quantity.h"
 #include "cli/process/goto.h"
 #include "cli/process/order.h"
+#include "common/array.h"
 #include "common/escape.h"
 #include "common/file_tree.h"
 #include "common/input.h"
@@ -32,7 +33,7 @@ static const struct cli_option options[] = {
 	{ "every", 'e', "TIME", 0, "Repeat at this interval until the process exits: 90 (seconds), "
 				   "10m, 1h. Each checkpoint gets a subdirectory of DIR, named by "
 				   "its time", 0 },
-	{ "keep", 'k', "N", 0, "With --every: keep the newest N checkpoints [5]", 0 },
+	{ "keep", 'k', "N", 0, "With --every: keep the newest N checkpoints in DIR [5, and all of earlier commands]", 0 },
 	{ "files", 'f', "DIR", 0, "Also save this directory of the cluster, so that a restart brings "
 				  "back the files in it that the process had closed", 0 },
 	{ 0 },
@@ -132,26 +133,81 @@ static bool next_name(const char *dir, char ret_name[NAME_LEN + 1])
 	return now >= newest;
 }
 
-static void remove_old(const char *dir, unsigned keep)
+/* Backup programs name their directories by the time too. */
+static bool is_checkpoint(const char *dir, const char *name)
+{
+	char path[3 * PATH_MAX], title[32] = "";
+	FILE *manifest;
+
+	snprintf(path, sizeof(path), "%s/%s/manifest", dir, name);
+	manifest = fopen(path, "re");
+	if (!manifest)
+		return false;
+	if (fscanf(manifest, "%31s", title) != 1)
+		title[0] = 0;
+	fclose(manifest);
+	return !strcmp(title, "cfs-checkpoint") || !strcmp(title, "cfs-vm-checkpoint");
+}
+
+/* The checkpoints that the command may delete, the oldest first. */
+struct series {
+	struct series_entry {
+		char name[NAME_LEN + 1];
+		bool is_inherited; /* from an earlier command */
+	} *all;
+	size_t nr;
+};
+
+static void series_add(struct series *s, const char *name, bool is_inherited)
+{
+	struct series_entry entry = { .is_inherited = is_inherited };
+
+	memcpy(entry.name, name, NAME_LEN);
+	if (ARRAY_ADD(s->all, s->nr, entry))
+		abort();
+}
+
+/* They may be the only ones of another process, so only --keep lets them go. */
+static void find_earlier(const char *dir, bool may_delete, struct series *s)
 {
 	struct dirent **names;
-	int nr = scandir(dir, &names, is_ours, alphasort), r;
-	char path[3 * PATH_MAX];
+	int nr = scandir(dir, &names, is_ours, alphasort);
 
 	for (int i = 0; i < nr; i++) {
-		snprintf(path, sizeof(path), "%s/%s", dir, names[i]->d_name);
-		if ((unsigned)(nr - i) > keep && (r = file_remove_tree(path)) < 0)
-			print_error("cfs checkpoint: cannot delete the old checkpoint %s: %s\n", path, strerror(-r));
+		if (is_checkpoint(dir, names[i]->d_name))
+			series_add(s, names[i]->d_name, true);
 		free(names[i]);
 	}
 	if (nr >= 0)
 		free(names);
+	if (may_delete || !s->nr)
+		return;
+	print_error("cfs checkpoint: the earlier checkpoints in %s stay (%zu); give --keep to delete them in turn\n", dir, s->nr);
+	s->nr = 0;
+}
+
+static void remove_old(const char *dir, unsigned keep, struct series *s)
+{
+	char path[3 * PATH_MAX];
+
+	while (s->nr > keep) {
+		int r;
+
+		snprintf(path, sizeof(path), "%s/%s", dir, s->all->name);
+		r = file_remove_tree(path);
+		if (r < 0 && r != -ENOENT)
+			print_error("cfs checkpoint: cannot delete the old checkpoint %s: %s\n", path, strerror(-r));
+		else if (s->all->is_inherited)
+			print_error("cfs checkpoint: deleted the earlier checkpoint %s\n", path);
+		memmove(s->all, s->all + 1, --s->nr * sizeof(*s->all));
+	}
 }
 
 /* An older one only goes when a newer one is complete. */
 static int save_each(struct msg_goto_req *req, const char *dir, const struct args *a)
 {
 	char path[3 * PATH_MAX], name[NAME_LEN + 1];
+	struct series series = { 0 };
 	bool has_warned = false;
 	int nr = 0, r;
 
@@ -159,6 +215,7 @@ static int save_each(struct msg_goto_req *req, const char *dir, const struct arg
 		print_error("cfs checkpoint: cannot create %s: %s\n", dir, strerror(errno));
 		return 1;
 	}
+	find_earlier(dir, a->keep, &series);
 	for (;; sleep(a->every)) {
 		if (!next_name(dir, name) && !has_warned) {
 			print_error("cfs checkpoint: %s has a checkpoint that is named after a later time, so the new names continue from it\n", dir);
@@ -167,15 +224,18 @@ static int save_each(struct msg_goto_req *req, const char *dir, const struct arg
 		snprintf(path, sizeof(path), "%s/%s", dir, name);
 		r = save(req, path, !nr);
 		if (r == -ESRCH)
-			return nr ? 0 : r;
+			break;
 		/* What is in the way now may be gone the next time. */
 		if (r)
 			continue;
 		nr++;
 		printf("%s\n", path);
 		fflush(stdout);
-		remove_old(dir, a->keep ? a->keep : KEEP);
+		series_add(&series, name, false);
+		remove_old(dir, a->keep ? a->keep : KEEP, &series);
 	}
+	free(series.all);
+	return nr ? 0 : r;
 }
 
 int cmd_checkpoint(int argc, char **argv)

@@ -55,3 +55,14 @@ sort -uc <<<"$names" || fail "the names are out of order: $names"
 kept=$(run 'ls /cluster/saved')
 [[ $kept == *"$(tail -n 1 <<<"$names")"* && $kept != *"$(sed -n 2p <<<"$names")"* ]] ||
 	fail "of $names, these are left: $kept"
+
+step "other directories stay, and so do earlier checkpoints without --keep"
+run "cd /cluster; mkdir -p mixed/2001-01-01T00-00-00; cfs checkpoint $pid model
+	for year in {2002..2006}; do cp -a model mixed/\$year-01-01T00-00-00; done"
+old_after() # OPTIONS
+{
+	run "coproc cfs checkpoint --every 1s $1 $pid /cluster/mixed
+		head -n 2 <&\${COPROC[0]} >/dev/null; kill \$COPROC_PID; ls /cluster/mixed | grep -o '^200.' | xargs"
+}
+must_be "the old directories" "$(old_after '')" "2001 2002 2003 2004 2005 2006"
+must_be "the old directories" "$(old_after '--keep 1')" 2001

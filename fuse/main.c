@@ -33,11 +33,13 @@
 #include "fuse/options.h"
 #include "fuse/remount.h"
 #include "fuse/serve.h"
+#include "fuse/snapshot/views.h"
 #include "fuse/startup.h"
 #include "wire/rdma/host.h"
 #include "wire/tls/tls.h"
 
 #define EXIT_USAGE 1
+#define SNAPSHOT_RETRY_S 60
 
 struct program {
 	struct options options;
@@ -46,6 +48,7 @@ struct program {
 	struct tls_identity *tls;
 	const struct config *config;
 	uint32_t alone; /* the id of options.fs */
+	uint32_t snapshot; /* the id of options.snapshot */
 	int fs_fd, proc_fd, kept_fd;
 	int device;	     /* The mount is made on it (blkdev.h), unless it is -1. */
 	char no_device[200]; /* This says why syncfs(2) does not reach the mount, though that was wanted. */
@@ -116,7 +119,7 @@ static const char *find_fs(struct program *p, char *text, size_t len)
 {
 	const struct config_fs *fs = config_visible_fs(p->config, p->options.fs);
 
-	p->alone = fs ? fs->id : 0;
+	p->alone = fs ? fs->id : *p->options.snapshot ? JUNCTION_ROOT_FS : 0;
 	if (config_shared_by_fs(p->config, p->alone)) {
 		snprintf(text, len, "%s is an external filesystem: mount its source, or bind-mount its directory in the "
 			 "cluster's tree", fs->name);
@@ -206,6 +209,24 @@ static const char *check_rdma(const struct program *p, char *text, size_t len)
 }
 
 /* A message, or NULL. */
+static const char *find_snapshot(struct program *p, struct await_conf conf, char *text, size_t len)
+{
+	const struct options *o = &p->options;
+	const char *fs = *o->fs ? o->fs : "root";
+	int r;
+
+	if (!o->has_retry)
+		conf.seconds = SNAPSHOT_RETRY_S;
+	r = await_snapshot(&conf, o->snapshot, &p->snapshot);
+	if (r == -ENOENT)
+		snprintf(text, len, "filesystem %s has no snapshot %s; cfs snapshot list %s shows the names", fs, o->snapshot, fs);
+	else if (r < 0)
+		snprintf(text, len, "cannot look up the snapshot %s of filesystem %s within %u s: %s; see cfs status", o->snapshot, fs,
+			 conf.seconds, strerror(-r));
+	return r < 0 ? text : NULL;
+}
+
+/* A message, or NULL. */
 static const char *find_cluster(struct program *p, char *text, size_t len)
 {
 	const struct node_identity *id = &p->identity;
@@ -214,7 +235,7 @@ static const char *find_cluster(struct program *p, char *text, size_t len)
 	const char *cause = p->options.has_retry && !p->options.fake ? await_cluster(&conf) : NULL;
 
 	if (!cause)
-		return NULL;
+		return *p->options.snapshot && !p->options.fake ? find_snapshot(p, conf, text, len) : NULL;
 	snprintf(text, len, "cannot reach the cluster within %u s: %s; see cfs status, or mount without retry=", conf.seconds, cause);
 	return text;
 }
@@ -274,7 +295,7 @@ static int run_daemon(struct program *p, const char *held)
 	struct mount_conf conf = { .self = &self, .tls = p->tls, .config = p->config, .name = name, .dir = p->dir,
 				   .state_dir = state_dir_choose(p->options.state_dir),
 				   .soft_ms = p->options.soft_ms, .ack_copies = p->options.ack_copies,
-				   .wants_acls = wants_acls(p), .inode32 = p->options.inode32,
+				   .wants_acls = wants_acls(p), .inode32 = p->options.inode32, .is_snapshot = *p->options.snapshot,
 				   .relatime = options_update_atime(&p->options), .diratime = !(p->options.flags & MS_NODIRATIME),
 				   .long_cache = p->options.long_cache && !p->options.sloppy };
 	int proc_fd, kept_fd, r = -EINVAL;
@@ -328,7 +349,7 @@ static int attach(struct program *p, struct kept_head *head)
 	bool has_number;
 	int r = attach_files(p, &has_number);
 	/* The number of the processes takes time to get, and is of no use without that of the files or without a link to them. */
-	struct attach_device proc = { .loop = -1, .number = has_number && p->alone <= JUNCTION_ROOT_FS ? p->numbers.proc : 0 };
+	struct attach_device proc = { .loop = -1, .number = has_number && !p->snapshot && p->alone <= JUNCTION_ROOT_FS ? p->numbers.proc : 0 };
 
 	if (r < 0)
 		return r;
@@ -415,6 +436,8 @@ static int start(struct program *p, int argc, char **argv)
 
 	p->kept_fd = memfd_create("cfs-mount", MFD_CLOEXEC);
 	r = p->kept_fd < 0 ? -errno : kept_new(p->kept_fd, &kept);
+	if (r == 0 && p->snapshot)
+		r = view_add_root(kept, p->alone, p->snapshot);
 	if (r == 0) {
 		strcpy(kept_head(kept)->dir, p->dir);
 		kept_head(kept)->alone = p->alone;

@@ -20,7 +20,7 @@ const char options_usage[] =
 	"       mount.fuse.cfs --help | --version\n"
 	"options: fs=NAME state_dir=DIR log=FILE hard soft timeo=TENTHS retry=SECONDS\n"
 	"         ack=node|copies rdma=auto|off|require syncfs nosyncfs acl noacl inode32 foreground\n"
-	"         longcache blockdev\n"
+	"         longcache blockdev snapshot=NAME\n"
 	"         and those of every filesystem: ro rw nosuid nodev noexec noatime remount ...\n";
 
 /* Options that are flags of mount(2), or that say nothing to a helper (SET and CLEAR 0). */
@@ -169,6 +169,11 @@ static int parse_fixed(const struct parse *p, const char *opt)
 	if ((v = value_of(opt, "fs"))) {
 		if (!*v || !memccpy(o->fs, v, 0, sizeof(o->fs)))
 			r = complain(p, "not the name of a filesystem", opt);
+	} else if (!strcmp(opt, "snapshot") || (v = value_of(opt, "snapshot"))) {
+		if (v && snapshot_name_is_valid(v))
+			snprintf(o->snapshot, sizeof(o->snapshot), "%s", v);
+		else
+			r = complain(p, "not the name of a snapshot", opt);
 	} else if (!strcmp(opt, "ack")) {
 		r = complain(p, "the option needs a value, ack=node or ack=copies", opt);
 	} else if ((v = value_of(opt, "ack"))) {
@@ -313,6 +318,8 @@ int options_parse(struct options *o, int argc, char **argv, char *error, unsigne
 		return r;
 	if (argc - optind != 2)
 		return complain(&p, "expected two arguments", "SOURCE DIR");
+	if (*o->snapshot)
+		o->flags |= MS_RDONLY;
 	o->source = argv[optind];
 	o->dir = argv[optind + 1];
 	return 0;

@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "cluster/config/config.h"
+#include "fs/snapshot/table.h"
 #include "wire/rdma_mode.h"
 
 /* Whether the mount is made on a loop device, so that it can hear of syncfs(2) (blkdev.h). */
@@ -17,6 +18,7 @@ enum options_acl { OPTIONS_ACL_BY_LEVEL, OPTIONS_ACL_ALWAYS, OPTIONS_ACL_NEVER }
 
 struct options {
 	char fs[CONFIG_NAME_MAX];    /* to be mounted alone; empty: all */
+	char snapshot[SNAPSHOT_NAME_MAX + 1]; /* of that filesystem; empty: the live files */
 	const char *source, *dir;    /* of argv */
 	char *state_dir, *log;	     /* owned; NULL: not given */
 	char *security;		     /* owned; the SELinux options, each after a comma; or NULL */

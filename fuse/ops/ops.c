@@ -16,6 +16,7 @@
 #include "fuse/request/reply.h"
 #include "fuse/ops/settle.h"
 #include "fuse/snapshot/snapshot_ops.h"
+#include "wire/snapshot.h"
 
 /*
  * "proc" in the root directory leads to the mount of the cluster's processes (attach.h). It is there whatever the server
@@ -110,7 +111,10 @@ static void tell_filesystem(fuse_req_t req, fuse_ino_t ino, size_t size)
 	struct request *rq = (mount_is_snapshot_node(ino) ? view_request : request_new)(req, ino);
 	const struct config_fs *fs = rq ? config_fs_by_id(confwatch_config(rq->t->m->watch), rq->t->fs) : NULL;
 
-	if (fs)
+	/* Programs that look for a mount of the filesystem must not take that of a snapshot. */
+	if (rq && rq->t->m->conf.is_snapshot)
+		reply_xattr(rq, SNAPSHOT_DIR_NAME, strlen(SNAPSHOT_DIR_NAME), size);
+	else if (fs)
 		reply_xattr(rq, fs->name, strlen(fs->name), size);
 	else if (rq)
 		reply_err(rq, -EAGAIN);
@@ -140,6 +144,7 @@ static void tell_inode(fuse_req_t req, fuse_ino_t ino, size_t size)
 
 static void ll_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
 {
+	ino = view_node_of(req, ino);
 	if (ino == MOUNT_PROC_INO)
 		reply_raw_err(req, -ENODATA);
 	else if (mount_is_snapshot_node(ino) && strcmp(name, JUNCTION_XATTR))
@@ -176,7 +181,9 @@ static void ll_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 
 static void ll_fsyncdir(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
 {
-	if (channel_syncs_all(mount_of(req)->channel))
+	if (mount_of(req)->conf.is_snapshot)
+		reply_raw_err(req, 0);
+	else if (channel_syncs_all(mount_of(req)->channel))
 		settle_op_syncfs(req, ino);
 	else
 		(mount_is_snapshot_node(ino) ? snapshot_op_fsync : fuse_op_fsync)(req, ino, datasync, fi);
@@ -203,7 +210,7 @@ static void ll_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg
 	(void)arg;
 	(void)flags;
 	(void)out_len;
-	if (mount_is_snapshot_node(ino))
+	if (mount_is_snapshot_node(view_node_of(req, ino)))
 		reply_raw_err(req, -ENOTTY);
 	else if (cmd == JUNCTION_IOCTL_MAKE || cmd == JUNCTION_IOCTL_REMOVE)
 		fuse_op_junction(req, ino, cmd == JUNCTION_IOCTL_MAKE, in, len);
@@ -218,6 +225,7 @@ static void ll_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg
 #define EITHER(name, live, params, args)                                                  \
 	static void either_##name(fuse_req_t req, fuse_ino_t ino LIST params)             \
 	{                                                                                 \
+		ino = view_node_of(req, ino);                                             \
 		(mount_is_snapshot_node(ino) ? snapshot_op_##name : live)(req, ino LIST args); \
 	}
 #define FI struct fuse_file_info *fi

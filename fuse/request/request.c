@@ -80,7 +80,7 @@ struct request *request_new(fuse_req_t freq, fuse_ino_t ino)
 {
 	struct fstree *t = fstree_of(freq, ino);
 
-	if (ino < MOUNT_PROC_INO)
+	if (ino < MOUNT_PROC_INO && !mount_of(freq)->conf.is_snapshot)
 		return request_in(freq, t, ino, t ? fstree_ino(t, ino) : 0);
 	fuse_reply_err(freq, ino == MOUNT_PROC_INO ? EPERM : EROFS);
 	return NULL;

@@ -86,6 +86,8 @@ static void top_found(struct request *rq, const void *rep)
 	}
 	wanted.snapshot = dir.id;
 	wanted.slot = dir.slot;
+	if (!mount_is_snapshot_node(rq->parent))
+		wanted.slot |= VIEW_OF_CHECKPOINT;
 	reply_found(rq, view_find_or_add(rq->t->m, wanted), &dir.attr, 0);
 }
 

@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "common/hash.h"
+#include "fs/snapshot/numbers.h"
 #include "fuse/request/reply.h"
 
 /* Views outlive their filesystem, so their records are not filed under its id. */
@@ -57,6 +58,26 @@ struct kept_view *view_find_or_add(struct mount *m, struct kept_view wanted)
 	return v;
 }
 
+/* The kernel never forgets the root, so its reference keeps the view. */
+int view_add_root(struct kept *kept, uint32_t fs, uint32_t snapshot)
+{
+	struct kept_view *v = kept_add(kept, KEPT_VIEW, VIEWS_OWNER);
+
+	if (!v)
+		return -ENOMEM;
+	*v = (struct kept_view){
+		.fs = fs, .snapshot = snapshot, .top = FUSE_ROOT_ID, .nr_lookups = 1
+	};
+	return 0;
+}
+
+fuse_ino_t view_node_of(fuse_req_t req, fuse_ino_t ino)
+{
+	const fuse_ino_t first_view = MOUNT_PROC_INO | UINT64_C(1) << JUNCTION_INO_BITS;
+
+	return mount_of(req)->conf.is_snapshot ? first_view | (ino & JUNCTION_INO_MAX) : ino;
+}
+
 fuse_ino_t view_give(struct mount *m, struct kept_view *v, uint64_t ino)
 {
 	v->nr_lookups++;
@@ -91,18 +112,24 @@ struct request *view_request(fuse_req_t req, fuse_ino_t node)
 	return request_in(req, v ? fstree_find(m, v->fs) : NULL, node, node & JUNCTION_INO_MAX);
 }
 
-/*
- * The slot is in st_ino, or cp and diff would take the old and the new file for one. The kernel
- * opens a device without asking, so a permission that was withdrawn must not live on here.
- */
+static uint64_t st_ino_of(const struct fstree *t, const struct kept_view *v, uint64_t ino)
+{
+	if (t->m->conf.is_snapshot)
+		return fstree_st_ino(t, ino);
+	if (v->slot & VIEW_OF_CHECKPOINT)
+		return snapshot_wide_st_ino(t->fs, (uint8_t)(v->slot & ~VIEW_OF_CHECKPOINT), ino);
+	return snapshot_st_ino(t->fs, v->slot, ino);
+}
+
+/* The kernel opens a device without asking, so a permission that was withdrawn must not live on
+ * here. */
 struct stat view_stat(const struct fstree *t, const struct kept_view *v,
 		      const struct wire_attr *attr)
 {
 	struct stat st;
 
 	reply_fill_stat(t, attr, &st);
-	st.st_ino = junction_st_ino(t->fs, attr->ino) |
-		    (v->snapshot ? (uint64_t)v->slot << MOUNT_NUMBER_SHIFT : MOUNT_PROC_INO);
+	st.st_ino = st_ino_of(t, v, attr->ino);
 	if (S_ISCHR(attr->mode) || S_ISBLK(attr->mode))
 		st.st_mode &= S_IFMT;
 	else

@@ -9,6 +9,14 @@
 
 #include "fuse/request/request.h"
 
+/* In a view's slot. A checkpoint takes the live inode number from the low bits of st_ino. */
+enum { VIEW_OF_CHECKPOINT = 1 << 7 };
+
+/* Adds the only view of a mount with the option snapshot=, before its daemon starts. */
+int view_add_root(struct kept *kept, uint32_t fs, uint32_t snapshot);
+/* In such a mount the kernel's root stands for a node of that view. Elsewhere this returns INO. */
+fuse_ino_t view_node_of(fuse_req_t req, fuse_ino_t ino);
+
 /* NULL: there is none. */
 struct kept_view *view_of(struct mount *m, fuse_ino_t node);
 /* Finds or adds the view with the fs, snapshot and top of WANTED. NULL: there are too many. */

@@ -39,6 +39,7 @@ struct mount_conf {
 	bool is_outdated;  /* It was made without ACLs only because of the cluster's level. */
 	bool long_cache;   /* The kernel keeps what is in quiet directories for seconds (lend.h). */
 	bool inode32;	   /* st_ino is as cluster/config/inode32.h says. */
+	bool is_snapshot;  /* It shows one snapshot, and no live files. */
 	bool relatime, diratime; /* Reads update access times; those of directories, too. */
 	struct kept *kept; /* an earlier daemon may have left something there */
 	void (*refused)(void *mount, uint32_t uid, uint32_t pid, const char *reason); /* for `cfs errors` */

@@ -48,8 +48,9 @@ enum snapshot_action {
 	/*
 	 * Sets the mode SNAPSHOT_RESTORING, and `base` to the snapshot NAME, or to none if that is
 	 * empty. Until it ends or the server changes, this connection may send changing operations
-	 * with session 0. They are not repeated safely. flags of the reply: SNAPSHOT_WAS_AT_BASE.
-	 * -EBUSY: another connection does so.
+	 * with session 0. They are not repeated safely. flags of the reply: SNAPSHOT_WAS_AT_BASE,
+	 * SNAPSHOT_WAS_WRITABLE. -EBUSY: another connection does so. If the connection ends before
+	 * it has sent a change, the former mode comes back.
 	 */
 	SNAPSHOT_RESTORE_BEGIN = 6,
 	/*
@@ -67,7 +68,19 @@ enum snapshot_action {
 	SNAPSHOT_CLAIM = 9,
 	/* A disk is full: the oldest scheduled snapshot goes, unless one is being freed. */
 	SNAPSHOT_REMOVE_OLDEST = 10,
+	/*
+	 * Stores the mode SNAPSHOT_RESTORING after SNAPSHOT_WILL_CONFIRM. -ESTALE: this connection
+	 * is not restoring. Version 0.3.0 answers -EINVAL, and has stored the mode at the
+	 * beginning.
+	 */
+	SNAPSHOT_RESTORE_CONFIRM = 11,
 };
+
+/*
+ * In the flags of SNAPSHOT_RESTORE_BEGIN: SNAPSHOT_RESTORE_CONFIRM will precede the first change.
+ * Until then the mode is only in the primary's memory, so a failover cancels the restore too.
+ */
+enum { SNAPSHOT_WILL_CONFIRM = 1 << 0 };
 
 /*
  * In the flags of a SNAPSHOT_CREATE of a temporary snapshot. The reply does not wait for the disks.
@@ -81,6 +94,8 @@ enum { SNAPSHOT_WAS_AT_BASE = 1 << 0 };
 enum { SNAPSHOT_IS_FREEING = 1 << 1 };
 /* The filesystem has no replica on that disk. */
 enum { SNAPSHOT_IS_ELSEWHERE = 1 << 2 };
+/* The mode was SNAPSHOT_WRITABLE. Version 0.3.0 never sets this. */
+enum { SNAPSHOT_WAS_WRITABLE = 1 << 3 };
 
 /*
  * snapshot_query.what. Each request does a bounded amount of work. `cursor` is empty at first and
@@ -107,6 +122,12 @@ enum snapshot_question {
 	/* `bytes`: what removing snapshot `id` would free, of the part that this request has seen.
 	 */
 	SNAPSHOT_SPACE = 3,
+	/*
+	 * A key I for each directory of snapshot `id` that had a tree quota and has been removed.
+	 * The value is the quota's row, or empty if that was not recorded. Version 0.3.0 answers
+	 * -EINVAL.
+	 */
+	SNAPSHOT_REMOVED_TREES = 4,
 };
 
 enum { SNAPSHOT_QUERY_INODES_MAX = 4096 };

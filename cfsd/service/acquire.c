@@ -82,7 +82,7 @@ static bool admit_without_session(struct request *r, const struct rpc_conn *conn
 		return !r->needs.room || config_pool_is_used(r->v->svc->config, repl_config(r->v->repl)->copies) || refused(r, -EROFS);
 	if (r->kind->needs != NEEDS_ROW || r->needs.restated || r->needs.by == OP_BY_LOCKS)
 		return refused(r, -EREMCHG);
-	return !op_is_change(r->kind->type) || conn == r->v->serving->snapshots.restorer || refused(r, -EREMCHG);
+	return !op_is_change(r->kind->type) || snapshots_admit_restorer(&r->v->serving->snapshots, conn) || refused(r, -EREMCHG);
 }
 
 /*

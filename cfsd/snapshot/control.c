@@ -112,7 +112,7 @@ static int remove_named(struct action *a)
 		return -ENOENT;
 	if (a->named->flags & SNAPSHOT_HELD)
 		return -EPERM;
-	if (a->named->id == a->table.base)
+	if (a->named->id == a->table.base || a->named->id == a->state->before_restore.base)
 		return -EBUSY;
 	return table_io_remove(a->v, a->named,
 			       a->named->flags & SNAPSHOT_TEMPORARY ? NULL : "on request");
@@ -146,16 +146,30 @@ static int set_schedule(struct action *a)
 	return sum > SNAPSHOT_KEEP_MAX ? -ERANGE : table_io_commit(a->v, &a->table);
 }
 
-static int set_mode(struct action *a, enum snapshot_mode mode, const struct snapshot *base)
+static int commit_mode(struct action *a, enum snapshot_mode mode, const struct snapshot *base,
+		       struct mode_before before)
 {
+	const struct mode_before old = a->state->before_restore;
+	int r;
+
 	a->table.mode = (uint8_t)mode;
 	a->table.base = base ? base->id : 0;
-	return table_io_commit(a->v, &a->table);
+	a->state->before_restore = before;
+	r = table_io_commit(a->v, &a->table);
+	if (r < 0)
+		a->state->before_restore = old;
+	return r;
+}
+
+static int set_mode(struct action *a, enum snapshot_mode mode, const struct snapshot *base)
+{
+	return commit_mode(a, mode, base, (struct mode_before){ 0 });
 }
 
 static int begin_restore(struct action *a)
 {
 	struct msg_snapshot_control_rep *rep = a->r->rep;
+	struct mode_before before = a->state->before_restore;
 	int r;
 
 	if (*a->m->name && !a->named)
@@ -168,12 +182,39 @@ static int begin_restore(struct action *a)
 		return wait_in(a, WAIT_SNAPSHOT);
 	if (tenure_io_recall_all(a->r, false))
 		return wait_in(a, WAIT_OWNERS);
-	if (a->table.mode == SNAPSHOT_RECEIVED && a->named && a->named->id == a->table.base)
+	if (!before.is_valid)
+		before = (struct mode_before){ .is_valid = true,
+					       .mode = a->table.mode,
+					       .base = a->table.base };
+	before.is_stored = a->m->flags & SNAPSHOT_WILL_CONFIRM;
+	if (before.mode == SNAPSHOT_WRITABLE)
+		rep->flags = SNAPSHOT_WAS_WRITABLE;
+	else if (before.mode == SNAPSHOT_RECEIVED && a->named && a->named->id == before.base)
 		rep->flags = SNAPSHOT_WAS_AT_BASE;
-	r = set_mode(a, SNAPSHOT_RESTORING, a->named);
+	r = commit_mode(a, SNAPSHOT_RESTORING, a->named, before);
 	if (!r)
 		a->state->restorer = rpc_req_conn(a->r->rq);
 	return r;
+}
+
+static int confirm_restore(struct action *a)
+{
+	struct mode_before before = a->state->before_restore;
+
+	if (!is_restorer(a))
+		return -ESTALE;
+	before.is_stored = false;
+	return commit_mode(a, SNAPSHOT_RESTORING, snapshot_by_id(&a->table, a->table.base), before);
+}
+
+/* A restore can move directories between quota trees. The limits are exact once those are counted.
+ */
+static bool awaits_count(const struct action *a)
+{
+	struct walk_progress progress;
+
+	return !a->state->before_restore.is_valid && !a->v->serving->walker.error &&
+	       !walk_progress(store_view(a->v->store), &progress) && progress.trees;
 }
 
 /* The files are durable first, or a power loss could leave the mode without them. */
@@ -185,6 +226,8 @@ static int end_restore(struct action *a)
 		return -ESTALE;
 	if (*a->m->name && !a->named)
 		return -ENOENT;
+	if (awaits_count(a))
+		return wait_in(a, WAIT_USAGE);
 	if (!a->r->has_synced) {
 		sync_start_and_retry(a->r);
 		return -EINPROGRESS;
@@ -216,6 +259,7 @@ static int run(struct action *a)
 		[SNAPSHOT_MAKE_WRITABLE] = make_writable,
 		[SNAPSHOT_CLAIM] = claim,
 		[SNAPSHOT_REMOVE_OLDEST] = remove_oldest,
+		[SNAPSHOT_RESTORE_CONFIRM] = confirm_restore,
 	};
 
 	if (a->v->svc->config->level < SNAPSHOT_LEVEL)

@@ -19,11 +19,9 @@ const char *creation_failure_text(int status)
 {
 	switch (status) {
 	case -ETIME:
-		return "a mount does not send its changes; look for a stopped mount.cfs process";
+		return "a mount does not send its changes; look for a stopped mount.fuse.cfs";
 	case -EMLINK:
 		return "the filesystem has 127 snapshots; remove some with cfs snapshot remove";
-	case -EEXIST:
-		return "another snapshot has that name; remove it with cfs snapshot remove";
 	case -EAGAIN:
 		return "the files of an older version are still being counted; wait for that";
 	case -ENOSPC:
@@ -50,6 +48,12 @@ static void report_failure(struct volume *v, const struct snapshot *s, int statu
 	table_io_event(v, EVENT_SNAPSHOT_FAILED, s->name, cause);
 }
 
+static void forget_schedule_failure(struct snapshot_creation *c)
+{
+	c->schedule_status = 0;
+	c->due_since_ms = 0;
+}
+
 static void end(struct volume *v, int status)
 {
 	struct snapshot_creation *c = &v->serving->snapshots.creation;
@@ -57,7 +61,7 @@ static void end(struct volume *v, int status)
 	c->phase = CREATION_NONE;
 	c->status = status;
 	if (!status && c->wanted.flags & SNAPSHOT_SCHEDULED)
-		c->schedule_status = 0;
+		forget_schedule_failure(c);
 	if (status < 0) {
 		report_failure(v, &c->wanted, status);
 	} else if (!(c->wanted.flags & SNAPSHOT_TEMPORARY)) {
@@ -130,12 +134,12 @@ int creation_begin(struct volume *v, const struct snapshot *wanted, const struct
 		return -EINPROGRESS;
 	if (same_name)
 		return -EEXIST;
-	if (s->table && s->table->nr == SNAPSHOTS_MAX)
-		return snapshot_first_removed(s->table) ? -EINPROGRESS : -EMLINK;
 	/* The count finds holes in old files, and a snapshot must agree with later ones on those.
 	 */
 	if (v->serving->walker.counting.inodes)
 		return -EAGAIN;
+	if (s->table && s->table->nr == SNAPSHOTS_MAX)
+		return snapshot_first_removed(s->table) ? -EINPROGRESS : -EMLINK;
 	s->creation.phase = CREATION_RECALLING;
 	s->creation.wanted = *wanted;
 	s->creation.owner = owner;
@@ -144,20 +148,35 @@ int creation_begin(struct volume *v, const struct snapshot *wanted, const struct
 	return 0;
 }
 
+static int free_slot(struct volume *v, uint64_t now_s)
+{
+	const struct snapshot *s = snapshot_schedule_replaced(v->serving->snapshots.table, now_s);
+
+	return s ? table_io_remove(v, s, "the next scheduled one needs its place among the 127") :
+		   -EMLINK;
+}
+
 static void follow_schedule(struct volume *v)
 {
-	const struct snapshot_service *s = &v->serving->snapshots;
+	struct snapshot_service *s = &v->serving->snapshots;
 	const uint64_t now_ns = nsec_now(), now_s = now_ns / NSEC_PER_SEC;
 	struct snapshot wanted;
 	int r;
 
 	if (!s->table || s->table->mode == SNAPSHOT_RESTORING ||
-	    volume_now_ms(v) < s->creation.schedule_at_ms ||
-	    !snapshot_schedule_is_due(s->table, now_s))
+	    !snapshot_schedule_is_due(s->table, now_s)) {
+		forget_schedule_failure(&s->creation);
 		return;
-	wanted = snapshot_schedule_next(now_s);
+	}
+	if (!s->creation.due_since_ms)
+		s->creation.due_since_ms = volume_now_ms(v);
+	if (volume_now_ms(v) < s->creation.schedule_at_ms)
+		return;
+	wanted = snapshot_schedule_next(s->table, now_s);
 	wanted.guid = XXH3_64bits_withSeed(v->name, strlen(v->name), now_ns);
 	r = creation_begin(v, &wanted, NULL);
+	if (r == -EMLINK)
+		r = free_slot(v, now_s);
 	if (r < 0 && r != -EINPROGRESS)
 		report_failure(v, &wanted, r);
 }

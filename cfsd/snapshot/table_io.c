@@ -29,6 +29,18 @@ void table_io_copy(const struct volume *v, struct snapshot_table *ret_table)
 	*ret_table = t ? *t : (struct snapshot_table){ 0 };
 }
 
+static int put_table(const struct snapshot_table *t, const struct mode_before *before,
+		     struct batch *b)
+{
+	struct snapshot_table stored = *t;
+
+	if (before->is_stored) {
+		stored.mode = before->mode;
+		stored.base = before->base;
+	}
+	return snapshot_table_put(&stored, b);
+}
+
 int table_io_commit(struct volume *v, const struct snapshot_table *t)
 {
 	struct snapshot_service *s = &v->serving->snapshots;
@@ -38,7 +50,7 @@ int table_io_commit(struct volume *v, const struct snapshot_table *t)
 		s->table = calloc(1, sizeof(*s->table));
 	if (!s->table)
 		return -ENOMEM;
-	r = commit_txn(v, snapshot_table_put(t, &v->txn.meta));
+	r = commit_txn(v, put_table(t, &s->before_restore, &v->txn.meta));
 	if (!r)
 		*s->table = *t;
 	return r;
@@ -64,6 +76,8 @@ int table_io_remove(struct volume *v, const struct snapshot *s, const char *reas
 	struct snapshot *removed;
 	int r;
 
+	if (s->id == v->serving->snapshots.before_restore.base)
+		v->serving->snapshots.before_restore = (struct mode_before){ 0 };
 	table_io_copy(v, &t);
 	removed = snapshot_by_id(&t, s->id);
 	removed->state = SNAPSHOT_REMOVED;

@@ -21,6 +21,7 @@ enum {
 	UNCLAIMED_MS = 30000,
 	REPAIR_MS = 10000, /* for other replicas to return with a pending block */
 	REPAIR_LOOK_MS = 20,
+	OVERDUE_MS = 600000,
 };
 
 static void fail(struct volume *v, const char *what, int err)
@@ -98,9 +99,31 @@ static bool sync_removal(struct volume *v)
 	return true;
 }
 
+/* The restoring command has gone before it changed a file. */
+static bool cancel_restore(struct volume *v)
+{
+	struct snapshot_service *s = &v->serving->snapshots;
+	struct snapshot_table t;
+	int r;
+
+	if (s->restorer || !s->before_restore.is_valid || volume_now_ms(v) < s->retry_at_ms ||
+	    move_state(v->move.core) != MOVE_NONE)
+		return false;
+	table_io_copy(v, &t);
+	t.mode = s->before_restore.mode;
+	t.base = s->before_restore.base;
+	r = table_io_commit(v, &t);
+	if (r < 0)
+		fail(v, "cancel an interrupted rollback or receive", r);
+	else
+		s->before_restore = (struct mode_before){ 0 };
+	return true;
+}
+
 bool snapshot_step(struct volume *v)
 {
-	return v->serves && (creation_step(v) || saving_step(v) || sync_removal(v));
+	return v->serves &&
+	       (cancel_restore(v) || creation_step(v) || saving_step(v) || sync_removal(v));
 }
 
 /* One whose creation has failed, or a temporary one whose command has ended. */
@@ -133,6 +156,8 @@ static int end_removal(struct volume *v, uint32_t id)
 	table_io_copy(v, &t);
 	snapshot_table_delete(&t, id);
 	v->serving->snapshots.removed_ms = volume_now_ms(v);
+	if (v->serving->snapshots.creation.schedule_status == -EMLINK)
+		v->serving->snapshots.creation.schedule_at_ms = 0;
 	return table_io_commit(v, &t);
 }
 
@@ -199,8 +224,10 @@ void snapshot_conn_down(struct volume *v, const struct rpc_conn *conn)
 
 	if (!s)
 		return;
-	if (s->restorer == conn)
+	if (s->restorer == conn) {
 		s->restorer = NULL;
+		volume_wake(v);
+	}
 	if (s->creation.owner == conn)
 		s->creation.owner = NULL;
 	for (size_t i = 0; s->table && i <= SNAPSHOTS_MAX; i++)
@@ -221,5 +248,7 @@ const char *snapshot_schedule_problem(const struct volume *v)
 		return "a rollback or a receive was interrupted; repeat it";
 	if (s->creation.schedule_status < 0)
 		return creation_failure_text(s->creation.schedule_status);
+	if (s->creation.due_since_ms && volume_now_ms(v) > s->creation.due_since_ms + OVERDUE_MS)
+		return "a snapshot has waited for the disks for 10 minutes; see the primary's log";
 	return NULL;
 }

@@ -9,6 +9,7 @@
 #include "fs/inode/inode.h"
 #include "fs/objects/translate.h"
 #include "fs/snapshot/capture.h"
+#include "fs/snapshot/removed_trees.h"
 #include "common/nsec.h"
 
 bool commit_is_open(void *ctx, uint64_t ino)
@@ -98,6 +99,8 @@ static int keep_for_snapshots(struct volume *v)
 			return r;
 		txn_clear(&versions);
 	}
+	if (!r && v->svc->config->level >= REMOVED_TREES_LEVEL)
+		r = removed_trees_capture(&all, &v->txn.meta, &versions.meta);
 	if (!r)
 		r = capture_removed_files(&all, (struct wire_logpos){ v->serving->epoch, store_position(v->store).lsn + 1 }, &v->txn);
 	return r < 0 || !versions.meta.len ? r : batch_append(&v->txn.meta, versions.meta.buf, versions.meta.len);

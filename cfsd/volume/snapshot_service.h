@@ -23,6 +23,7 @@ struct snapshot_creation {
 	int status; /* of the last one, which `wanted` still describes */
 	uint64_t schedule_at_ms; /* after a failure, the schedule does not try again before */
 	int schedule_status; /* of the last attempt at a scheduled snapshot */
+	uint64_t due_since_ms; /* 0: no scheduled snapshot is due */
 };
 
 /* For the scheduled snapshot that a full disk removes (cfsd/snapshot/full_disk.h). */
@@ -34,12 +35,21 @@ struct space_search {
 	uint64_t next_ms; /* no search begins before */
 };
 
+/* What the table said before a restore began. It comes back if the restore changes no file. */
+struct mode_before {
+	bool is_valid; /* the restore has not sent a change yet */
+	bool is_stored; /* the store still has this mode, so a new primary finds it */
+	uint8_t mode;
+	uint32_t base;
+};
+
 struct snapshot_service {
 	struct snapshot_table *table; /* NULL: the key does not exist */
 	bool is_recovered; /* what an earlier primary has left unfinished is settled */
 	uint64_t repair_until_ms; /* that waits for a repair of blocks; 0: it does not */
 	struct snapshot_creation creation;
 	struct space_search search;
+	struct mode_before before_restore;
 
 	struct block_saver saver;
 	struct shadow_place syncing_to; /* shadow 0: no sync is under way */
@@ -64,6 +74,15 @@ struct snapshot_service {
 static inline bool snapshots_are_read_only(const struct snapshot_service *s)
 {
 	return s->table && s->table->mode != SNAPSHOT_WRITABLE;
+}
+
+/* May CONN change a file without a session? If so, the restore can no longer be cancelled. */
+static inline bool snapshots_admit_restorer(struct snapshot_service *s, const struct rpc_conn *conn)
+{
+	if (!conn || conn != s->restorer || s->before_restore.is_stored)
+		return false;
+	s->before_restore = (struct mode_before){ 0 };
+	return true;
 }
 
 static inline bool snapshots_bar_tenures(const struct snapshot_service *s)

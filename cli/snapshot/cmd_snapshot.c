@@ -8,6 +8,7 @@
 #include "cli/lib/args.h"
 #include "cli/lib/ask.h"
 #include "cli/lib/cmd.h"
+#include "cli/snapshot/retention.h"
 #include "cli/snapshot/snapshot.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
@@ -26,6 +27,8 @@ static int create(struct link *l, const struct snapshot_args *a)
 	uint32_t id;
 	int r;
 
+	if (!a->force && !retention_check_slots(l, &l->table, 1))
+		return 1;
 	strftime(dated, sizeof(dated), "%Y-%m-%d-%H%M%S", gmtime_r(&now, &(struct tm){ 0 }));
 	r = link_create(l,
 			(struct msg_snapshot_control_req){ .name = name,
@@ -34,6 +37,7 @@ static int create(struct link *l, const struct snapshot_args *a)
 	if (r < 0)
 		return link_explain(l, name, r);
 	printf("%s: took the snapshot %s\n", l->name, name);
+	retention_warn(l);
 	return 0;
 }
 
@@ -81,19 +85,47 @@ static int remove_each(struct link *l, const struct snapshot_args *a)
 	return act_on_each(l, a, SNAPSHOT_REMOVE, "removed");
 }
 
+static struct snapshot_table plan_holds(const struct link *l, const struct snapshot_args *a,
+					bool is_held)
+{
+	struct snapshot_table planned = l->table;
+
+	for (size_t i = 0; i < a->nr_names; i++) {
+		struct snapshot *s = snapshot_by_name(&planned, a->names[i]);
+
+		if (s)
+			s->flags = (uint8_t)(is_held ? s->flags | SNAPSHOT_HELD :
+						       s->flags & ~SNAPSHOT_HELD);
+	}
+	return planned;
+}
+
 static int hold(struct link *l, const struct snapshot_args *a)
 {
-	return act_on_each(l, a, SNAPSHOT_HOLD, "holding");
+	const struct snapshot_table planned = plan_holds(l, a, true);
+
+	if (!a->force && !retention_check_slots(l, &planned, 0))
+		return 1;
+	if (act_on_each(l, a, SNAPSHOT_HOLD, "holding"))
+		return 1;
+	retention_warn(l);
+	return 0;
 }
 
 static int release(struct link *l, const struct snapshot_args *a)
 {
-	return act_on_each(l, a, SNAPSHOT_RELEASE, "released");
+	const struct snapshot_table planned = plan_holds(l, a, false);
+
+	if (!a->force && !retention_check_removals(l, &planned, &l->table))
+		return 1;
+	return act_on_each(l, a, SNAPSHOT_RELEASE, "released") ?:
+		       retention_finish(l, &planned, stdout);
 }
 
 static int make_writable(struct link *l, const struct snapshot_args *a)
 {
 	const struct snapshot *base = snapshot_by_id(&l->table, l->table.base);
+	struct snapshot_table planned = l->table;
 	int r;
 
 	if (l->table.mode == SNAPSHOT_RESTORING && !a->force) {
@@ -104,11 +136,14 @@ static int make_writable(struct link *l, const struct snapshot_args *a)
 			    l->name, base ? base->name : "");
 		return 1;
 	}
+	planned.base = 0;
+	if (!a->force && !retention_check_removals(l, &planned, &l->table))
+		return 1;
 	r = link_control(l, (struct msg_snapshot_control_req){ .action = SNAPSHOT_MAKE_WRITABLE });
 	if (r < 0)
 		return link_explain(l, "", r);
 	printf("%s is writable\n", l->name);
-	return 0;
+	return retention_finish(l, &planned, stdout);
 }
 
 static const struct verb {
@@ -118,11 +153,11 @@ static const struct verb {
 	const char *options; /* that apply, besides the periods of `schedule` */
 } verbs[] = {
 	{ "list", NULL, 0, 0, "--json --no-space" },
-	{ "create", create, 0, 1, "--hold" },
+	{ "create", create, 0, 1, "--hold --force" },
 	{ "remove", remove_each, 1, SIZE_MAX, "" },
-	{ "hold", hold, 1, SIZE_MAX, "" },
-	{ "release", release, 1, SIZE_MAX, "" },
-	{ "schedule", snapshot_schedule, 0, 0, "--json --off --daily" },
+	{ "hold", hold, 1, SIZE_MAX, "--force" },
+	{ "release", release, 1, SIZE_MAX, "--force" },
+	{ "schedule", snapshot_schedule, 0, 0, "--json --off --daily --force" },
 	{ "diff", snapshot_diff, 1, 2, "--json" },
 	{ "rollback", snapshot_rollback, 1, 1, "" },
 	{ "send", snapshot_send, 1, 1, "--since" },
@@ -202,6 +237,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 				    snapshot_period_names[key - OPT_PERIOD], arg,
 				    SNAPSHOT_KEEP_MAX);
 		a->keep[key - OPT_PERIOD] = (uint32_t)count;
+		a->is_named[key - OPT_PERIOD] = true;
 		a->has_counts = true;
 	} else if (key == ARGP_KEY_ARG && !a->verb) {
 		a->verb = arg;
@@ -238,7 +274,8 @@ int cmd_snapshot(int argc, char **argv)
 		{ "since", OPT_SINCE, "SNAPSHOT", 0, "send: only what has changed since that one",
 		  .text = &a.since },
 		{ "force", OPT_FORCE, NULL, 0,
-		  "receive: roll local changes back first; writable: accept an unfinished restore",
+		  "receive: roll local changes back first; writable: accept an unfinished restore; "
+		  "create, hold, release, schedule: accept that scheduled snapshots go",
 		  .flag = &a.force },
 		{ 0 },
 	};

@@ -11,7 +11,6 @@ int progress_put(void *progress, const struct stream_record *rec)
 	struct progress *p = progress;
 	char line[BAR_LINE_MAX], count[UNITS_LEN], size[UNITS_LEN];
 
-	p->nr_records++;
 	p->nr_inodes += rec->kind == STREAM_attrs || rec->kind == STREAM_remove;
 	p->nr_bytes += rec->data.len;
 	if (rec->kind == STREAM_end) {

@@ -8,7 +8,7 @@
 struct progress {
 	const char *title;
 	struct stream_sink next;
-	uint64_t nr_records, nr_inodes, nr_bytes, shown_ns;
+	uint64_t nr_inodes, nr_bytes, shown_ns;
 };
 
 int progress_put(void *progress, const struct stream_record *rec);

@@ -7,6 +7,8 @@
 #include "cli/lib/bar.h"
 #include "cli/lib/units.h"
 #include "cli/snapshot/progress.h"
+#include "cli/snapshot/restore_quotas.h"
+#include "cli/snapshot/retention.h"
 #include "cli/snapshot/snapshot.h"
 #include "common/escape.h"
 #include "fs/inode/inode.h"
@@ -25,6 +27,44 @@ struct restore restore_of(struct link *l)
 	return rs;
 }
 
+int restore_confirm(struct restore *rs)
+{
+	int r;
+
+	if (rs->is_confirmed)
+		return 0;
+	r = link_control(rs->link,
+			 (struct msg_snapshot_control_req){ .action = SNAPSHOT_RESTORE_CONFIRM });
+	rs->is_confirmed = !r || r == -EINVAL;
+	return rs->is_confirmed ? 0 : r;
+}
+
+static int call_operation(void *restore, enum msg_type type, void *req, struct wire_writer *reply)
+{
+	struct restore *rs = restore;
+	int r = op_is_change(type) ? restore_confirm(rs) : 0;
+
+	if (r < 0)
+		return r;
+	r = rs->link->calls.call(rs->link, type, req, reply);
+	rs->has_changed |= op_is_change(type) && (r >= 0 || r == -ENOTCONN);
+	return r;
+}
+
+static void remove_kept(struct restore *rs)
+{
+	if (*rs->kept)
+		link_control(rs->link, (struct msg_snapshot_control_req){ .action = SNAPSHOT_REMOVE,
+									  .name = rs->kept });
+	rs->kept[0] = 0;
+}
+
+void restore_print_kept(const struct restore *rs)
+{
+	if (*rs->kept)
+		printf("The snapshot %s has the files as they were until now.\n", rs->kept);
+}
+
 static int take_present(struct restore *rs, uint32_t *ret_id)
 {
 	struct msg_snapshot_control_req req = { .flags = SNAPSHOT_TEMPORARY };
@@ -35,6 +75,11 @@ static int take_present(struct restore *rs, uint32_t *ret_id)
 
 	if (!rs->keeps_files)
 		return link_create(rs->link, req, ret_id);
+	/* The filesystem was writable again after a failover, so an earlier one may be outdated. */
+	if (rs->has_changed)
+		restore_print_kept(rs);
+	else
+		remove_kept(rs);
 	len = strftime(name, sizeof(name), "before-rollback-%Y-%m-%d-%H%M%S",
 		       gmtime_r(&now, &(struct tm){ 0 }));
 	for (unsigned n = 2; snapshot_by_name(&rs->link->table, name); n++)
@@ -47,7 +92,7 @@ static int take_present(struct restore *rs, uint32_t *ret_id)
 	return r;
 }
 
-static int check(struct restore *rs, uint32_t present)
+static int check(struct restore *rs, uint32_t present, uint32_t base)
 {
 	struct link *l = rs->link;
 	struct stream_space needed = { .calls = &l->calls, .base = present };
@@ -55,7 +100,7 @@ static int check(struct restore *rs, uint32_t present)
 	struct msg_statfs_rep space;
 	int r;
 
-	r = stream_send(&l->calls, present, l->table.base, SEND_KEEPS_JUNCTIONS,
+	r = stream_send(&l->calls, present, base, SEND_KEEPS_JUNCTIONS,
 			&(struct stream_sink){ progress_put, &p });
 	rs->needed = needed.bytes;
 	stream_space_release(&needed);
@@ -68,34 +113,45 @@ static int check(struct restore *rs, uint32_t present)
 	return rs->needed > rs->free ? -EFBIG : 0;
 }
 
-static int roll_back(struct restore *rs)
+int restore_roll_back(struct restore *rs)
 {
 	struct link *l = rs->link;
-	struct applier a = { .calls = &l->calls, .nonce = link_random() };
+	const uint32_t base = l->table.base;
+	struct applier a = { .calls = &rs->calls, .nonce = link_random() };
 	struct progress p = { .title = "rolling back", .next = { applier_put, &a } };
 	uint32_t id;
 	int r = take_present(rs, &id);
 
 	if (!r && rs->checks_first && !rs->has_changed)
-		r = check(rs, id);
+		r = check(rs, id, base);
 	if (!r)
-		r = stream_send(&l->calls, id, l->table.base, SEND_KEEPS_JUNCTIONS,
+		r = stream_send(&l->calls, id, base, SEND_KEEPS_JUNCTIONS,
 				&(struct stream_sink){ progress_put, &p });
 	applier_release(&a);
-	rs->has_changed |= p.nr_records > 0;
 	/* Otherwise all that follows would have to be saved for it. */
 	link_remove_temporary(l);
 	return r;
 }
 
-int restore_begin(struct restore *rs, bool is_at_base)
+int restore_begin(struct restore *rs)
 {
 	struct link *l = rs->link;
-	int r = link_control(l, (struct msg_snapshot_control_req){ .action = SNAPSHOT_RESTORE_BEGIN,
-								   .name = rs->base });
+	int r = link_control(l,
+			     (struct msg_snapshot_control_req){ .action = SNAPSHOT_RESTORE_BEGIN,
+								.name = rs->base,
+								.flags = SNAPSHOT_WILL_CONFIRM });
 
-	rs->has_begun |= !r;
-	return r < 0 || is_at_base || l->flags & SNAPSHOT_WAS_AT_BASE ? r : roll_back(rs);
+	if (r < 0)
+		return r;
+	rs->calls = (struct fs_calls){ call_operation, rs };
+	rs->has_begun = true;
+	rs->is_confirmed = false;
+	if (l->flags & SNAPSHOT_WAS_WRITABLE) {
+		rs->former_mode = SNAPSHOT_WRITABLE;
+		rs->former_base[0] = 0;
+		rs->keeps_files = true;
+	}
+	return 0;
 }
 
 int restore_end(struct restore *rs, const char *received)
@@ -104,13 +160,36 @@ int restore_end(struct restore *rs, const char *received)
 					      .action = SNAPSHOT_RESTORE_END, .name = received });
 }
 
+/* The snapshot of the files from before this restore, or from before the one that it repeats. */
+static const struct snapshot *former_files(const struct restore *rs)
+{
+	const struct snapshot_table *t = &rs->link->table;
+
+	if (rs->former_mode != SNAPSHOT_RESTORING)
+		return snapshot_by_name(t, *rs->kept ? rs->kept : rs->former_base);
+	/* Nobody else can take a snapshot during a restore, so it is the newest. */
+	for (size_t i = t->nr; i-- > 0;)
+		if (snapshot_is_listed(&t->all[i]))
+			return &t->all[i];
+	return NULL;
+}
+
+int restore_tree_quotas(struct restore *rs)
+{
+	const struct link *l = rs->link;
+	const struct snapshot *former = former_files(rs);
+	const bool is_base = former == snapshot_by_name(&l->table, rs->base);
+	/* Of two quotas that one path has had, the later wins. */
+	int r = is_base ? 0 : restore_quotas(&rs->calls, l->name, former);
+
+	return r ?: restore_quotas(&rs->calls, l->name, snapshot_by_name(&l->table, rs->base));
+}
+
 void restore_call_off(struct restore *rs)
 {
 	if (!rs->has_begun || !rs->link->conn)
 		return;
-	if (*rs->kept)
-		link_control(rs->link, (struct msg_snapshot_control_req){ .action = SNAPSHOT_REMOVE,
-									  .name = rs->kept });
+	remove_kept(rs);
 	if (rs->former_mode != SNAPSHOT_RESTORING)
 		restore_end(rs, *rs->former_base ? rs->former_base : NULL);
 }
@@ -131,9 +210,12 @@ int restore_repeat(struct restore *rs, int (*attempt)(struct restore *rs, void *
 
 static int attempt_rollback(struct restore *rs, void *ctx)
 {
+	int r = restore_begin(rs);
+
 	(void)ctx;
-	return restore_begin(rs, false) ?:
-		       restore_end(rs, rs->former_mode == SNAPSHOT_RECEIVED ? rs->base : NULL);
+	if (!r && !(rs->link->flags & SNAPSHOT_WAS_AT_BASE))
+		r = restore_roll_back(rs) ?: restore_tree_quotas(rs);
+	return r ?: restore_end(rs, rs->former_mode == SNAPSHOT_RECEIVED ? rs->base : NULL);
 }
 
 static void explain_rollback(const struct restore *rs, int err)
@@ -186,8 +268,8 @@ int snapshot_rollback(struct link *l, const struct snapshot_args *a)
 	r = restore_repeat(&rs, attempt_rollback, NULL);
 	if (!r) {
 		printf("%s: rolled back to %s\n", l->name, rs.base);
-		if (*rs.kept)
-			printf("The snapshot %s has the files as they were until now.\n", rs.kept);
+		restore_print_kept(&rs);
+		retention_warn(l);
 		return 0;
 	}
 	if (!rs.has_changed)

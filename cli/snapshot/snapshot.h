@@ -3,6 +3,7 @@
 #ifndef CFS_CLI_SNAPSHOT_H
 #define CFS_CLI_SNAPSHOT_H
 
+#include "cli/lib/json.h"
 #include "cli/snapshot/link.h"
 
 struct snapshot_args {
@@ -12,10 +13,16 @@ struct snapshot_args {
 	const char *since;
 	bool json, force, hold, off, no_space, has_counts;
 	uint32_t keep[SNAPSHOT_PERIODS];
+	bool is_named[SNAPSHOT_PERIODS]; /* the command gives that count */
 };
 
 /* As options and in JSON. */
 extern const char *const snapshot_period_names[SNAPSHOT_PERIODS];
+
+/* The counts of T's schedule, which the next two functions take. */
+json_t *schedule_json(const struct snapshot_table *t);
+bool schedule_is_on(const json_t *counts);
+void schedule_print(const char *fs, const json_t *counts);
 
 /* A->fs NULL: of all filesystems. */
 int snapshot_list(struct cli_node *n, const struct snapshot_args *a);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* cfs snapshot list and cfs snapshot schedule. */
+/* cfs snapshot list. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -7,68 +7,10 @@
 
 #include "cli/lib/json.h"
 #include "cli/lib/units.h"
+#include "cli/snapshot/retention.h"
 #include "cli/snapshot/snapshot.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
-
-const char *const snapshot_period_names[SNAPSHOT_PERIODS] = { "minutely", "hourly", "daily",
-							      "weekly", "monthly" };
-
-/* ---- schedules ---- */
-
-static json_t *schedule_json(const struct snapshot_table *t)
-{
-	json_t *counts = json_object();
-
-	for (size_t i = 0; i < SNAPSHOT_PERIODS; i++)
-		json_object_set_new(counts, snapshot_period_names[i], json_integer(t->keep[i]));
-	return counts;
-}
-
-static bool has_schedule(const json_t *counts)
-{
-	for (size_t i = 0; i < SNAPSHOT_PERIODS; i++)
-		if (field_count(counts, snapshot_period_names[i]))
-			return true;
-	return false;
-}
-
-static void print_schedule(const char *fs, const json_t *counts)
-{
-	const char *before = ": the schedule keeps";
-
-	fputs(fs, stdout);
-	for (size_t i = 0; i < SNAPSHOT_PERIODS; i++) {
-		uint64_t count = field_count(counts, snapshot_period_names[i]);
-
-		if (!count)
-			continue;
-		printf("%s %" PRIu64 " %s", before, count, snapshot_period_names[i]);
-		before = ",";
-	}
-	puts(has_schedule(counts) ? "" : " has no schedule");
-}
-
-int snapshot_schedule(struct link *l, const struct snapshot_args *a)
-{
-	struct msg_snapshot_control_req req = { .action = SNAPSHOT_SCHEDULE,
-						.keep.n = SNAPSHOT_PERIODS };
-	json_auto_t *counts = NULL;
-	int r;
-
-	memcpy(req.keep.v, a->keep, sizeof(a->keep));
-	r = a->has_counts || a->off ? link_control(l, req) : 0;
-	if (r < 0)
-		return link_explain(l, "", r);
-	counts = schedule_json(&l->table);
-	if (a->json)
-		cli_print_json(json_incref(counts));
-	else
-		print_schedule(l->name, counts);
-	return 0;
-}
-
-/* ---- the list ---- */
 
 /* -ESTALE: it has just been removed. */
 static int add_snapshot(struct link *l, const struct snapshot *s, bool has_space, json_t *rows)
@@ -108,6 +50,7 @@ static int add_filesystem(struct cli_node *n, const char *name, bool has_space, 
 		nr_removed += s->state == SNAPSHOT_REMOVED;
 		nr_temporary += s->state != SNAPSHOT_REMOVED && s->flags & SNAPSHOT_TEMPORARY;
 	}
+	retention_warn(l);
 	base = snapshot_by_id(&l->table, l->table.base);
 	json_array_append_new(list, json_pack("{ss ss ss? so sI sI sO}", "name", l->name, "mode",
 					      snapshot_mode_name(l->table.mode), "base",
@@ -136,11 +79,11 @@ static void print_notes(const json_t *fs)
 	const char *name = field_text(fs, "name");
 	const json_t *counts = json_object_get(fs, "schedule");
 
-	if (has_schedule(counts) || field_count(fs, "being_freed") ||
+	if (schedule_is_on(counts) || field_count(fs, "being_freed") ||
 	    field_count(fs, "temporary") || !field_is(fs, "mode", "writable"))
 		putchar('\n');
-	if (has_schedule(counts))
-		print_schedule(name, counts);
+	if (schedule_is_on(counts))
+		schedule_print(name, counts);
 	if (field_count(fs, "being_freed"))
 		printf("%s: the space of removed snapshots is being freed\n", name);
 	if (field_count(fs, "temporary"))

@@ -15,6 +15,7 @@
 #include "cli/lib/units.h"
 #include "cli/snapshot/progress.h"
 #include "cli/snapshot/restore.h"
+#include "cli/snapshot/retention.h"
 #include "cli/snapshot/snapshot.h"
 #include "common/escape.h"
 #include "fs/inode/inode.h"
@@ -33,6 +34,8 @@ struct reception {
 	size_t former_len;
 	struct snapshot wanted;
 	bool is_empty; /* the filesystem, and the stream has everything */
+	bool force;
+	bool is_refused; /* the filesystem came into use while the stream was checked */
 	bool was_read; /* beyond its `begin` */
 	int apply_error; /* of a record that was read well */
 };
@@ -98,7 +101,7 @@ static const struct snapshot *find_guid(const struct snapshot_table *t, uint64_t
 	return NULL;
 }
 
-static int check_base(struct reception *rc, const struct stream_record *begin, bool force)
+static int check_base(struct reception *rc, const struct stream_record *begin)
 {
 	struct link *l = rc->rs.link;
 	const struct snapshot_table *t = &l->table;
@@ -123,7 +126,7 @@ static int check_base(struct reception *rc, const struct stream_record *begin, b
 	if (rc->is_empty || (t->mode != SNAPSHOT_WRITABLE && at == base))
 		return 0;
 	rc->rs.keeps_files = t->mode == SNAPSHOT_WRITABLE;
-	if (force)
+	if (rc->force)
 		return 0;
 	if (!base)
 		return refuse(rc,
@@ -141,7 +144,7 @@ static int check_base(struct reception *rc, const struct stream_record *begin, b
 		      base->name, at ? at->name : "none");
 }
 
-static int check_begin(struct reception *rc, const struct stream_record *begin, bool force)
+static int check_begin(struct reception *rc, const struct stream_record *begin)
 {
 	const struct link *l = rc->rs.link;
 	const struct snapshot *same = find_guid(&l->table, begin->guid);
@@ -161,7 +164,7 @@ static int check_begin(struct reception *rc, const struct stream_record *begin, 
 		return refuse(rc, "it has too many snapshots to receive one more: remove some");
 	rc->wanted = (struct snapshot){ .guid = begin->guid, .time_s = begin->time_s };
 	snprintf(rc->wanted.name, sizeof(rc->wanted.name), "%s", begin->name);
-	return check_base(rc, begin, force);
+	return check_base(rc, begin);
 }
 
 struct checking {
@@ -254,7 +257,7 @@ static int save_former(struct reception *rc, const struct stream_record *begin)
 
 static int apply_former(struct reception *rc)
 {
-	struct applier a = { .calls = &rc->rs.link->calls, .nonce = link_random() };
+	struct applier a = { .calls = &rc->rs.calls, .nonce = link_random() };
 	struct stream in = { .file = fmemopen(rc->former, rc->former_len, "r") };
 	struct stream_record rec = { 0 };
 	int r;
@@ -282,15 +285,37 @@ static int read_again(struct reception *rc)
 
 static int apply(struct reception *rc)
 {
-	struct applier a = { .calls = &rc->rs.link->calls, .nonce = link_random() };
+	struct applier a = { .calls = &rc->rs.calls, .nonce = link_random() };
 	int r = rc->was_read ? read_again(rc) : 0;
 
-	rc->rs.has_changed = true;
 	if (!r)
 		r = read_records(rc, "receiving", (struct stream_sink){ applier_put, &a },
 				 &rc->apply_error);
 	applier_release(&a);
 	return r;
+}
+
+/* Programs may have written files since check_base(), which only --force may roll back. */
+static int reach_base(struct reception *rc)
+{
+	struct restore *rs = &rc->rs;
+	struct link *l = rs->link;
+
+	if (l->flags & SNAPSHOT_WAS_AT_BASE)
+		return 0;
+	if (!*rs->base) {
+		int r = fs_call_list(&l->calls, SNAPSHOT_LIVE, INODE_ROOT, stop_listing, NULL);
+
+		if (!r)
+			rs->keeps_files = false;
+		if (r <= 0)
+			return r;
+	}
+	rc->is_refused = rs->keeps_files && !rc->force;
+	if (!rc->is_refused)
+		return restore_roll_back(rs);
+	rs->has_changed = false;
+	return -EBUSY;
 }
 
 /* The snapshot may have been taken just before a failover. */
@@ -304,10 +329,15 @@ static int attempt(struct restore *rs, void *ctx)
 	rc->apply_error = 0;
 	if (!r && find_guid(&rs->link->table, rc->wanted.guid)) {
 		snprintf(rs->base, sizeof(rs->base), "%s", rc->wanted.name);
-		return restore_begin(rs, true) ?: restore_end(rs, rs->base);
+		r = restore_begin(rs);
+		if (!r && rs->link->flags & SNAPSHOT_WAS_WRITABLE)
+			r = reach_base(rc);
+		return r ?: restore_end(rs, rs->base);
 	}
 	if (!r)
-		r = restore_begin(rs, false) ?: apply(rc);
+		r = restore_begin(rs) ?: reach_base(rc) ?: apply(rc);
+	if (!r)
+		r = restore_tree_quotas(rs) ?: restore_confirm(rs);
 	if (!r)
 		r = link_create(rs->link,
 				(struct msg_snapshot_control_req){ .name = rc->wanted.name,
@@ -320,7 +350,7 @@ static int attempt(struct restore *rs, void *ctx)
 static int attempt_undo(struct restore *rs, void *ctx)
 {
 	struct reception *rc = ctx;
-	int r = restore_begin(rs, false);
+	int r = restore_begin(rs) ?: restore_roll_back(rs) ?: restore_tree_quotas(rs);
 
 	if (!r && rc->former)
 		r = apply_former(rc);
@@ -333,7 +363,10 @@ static int fail(struct reception *rc, int err)
 	const bool is_files = rc->apply_error && err != -ENOSPC && err != -EIO &&
 			      err != -ENOTCONN && err != -EHOSTUNREACH;
 
-	if (is_files)
+	if (rc->is_refused)
+		refuse(rc, "programs could write to it while the stream was read, so nothing was "
+			   "received: give --force to roll it back first");
+	else if (is_files)
 		refuse(rc, "the stream does not fit the files (%s), so nothing was received",
 		       err == -EBADMSG ? "it names one that is not there" : wire_error_text(err));
 	else if (err == -EBADMSG)
@@ -354,14 +387,14 @@ static int fail(struct reception *rc, int err)
 	return 1;
 }
 
-static int receive(struct reception *rc, bool force)
+static int receive(struct reception *rc)
 {
 	struct stream_record begin;
 	int r = stream_read(&rc->in, &begin);
 
 	if (r < 0)
 		return refuse_stream(rc, r);
-	if (check_begin(rc, &begin, force))
+	if (check_begin(rc, &begin))
 		return 1;
 	r = rc->is_empty ? save_former(rc, &begin) : 0;
 	if (r < 0)
@@ -373,14 +406,16 @@ static int receive(struct reception *rc, bool force)
 		return fail(rc, r);
 	printf("%s: received the snapshot %s; the filesystem is read-only\n", rc->rs.link->name,
 	       rc->wanted.name);
-	if (*rc->rs.kept)
-		printf("The snapshot %s has the files as they were until now.\n", rc->rs.kept);
+	restore_print_kept(&rc->rs);
+	retention_warn(rc->rs.link);
 	return 0;
 }
 
 int snapshot_receive(struct link *l, const struct snapshot_args *a)
 {
-	struct reception rc = { .rs = restore_of(l), .in.file = stdin, .start = -1 };
+	struct reception rc = {
+		.rs = restore_of(l), .in.file = stdin, .start = -1, .force = a->force
+	};
 	struct stat st;
 	int status;
 
@@ -389,7 +424,7 @@ int snapshot_receive(struct link *l, const struct snapshot_args *a)
 			      "the stream comes on standard input: pipe cfs snapshot send into it");
 	if (!fstat(STDIN_FILENO, &st) && S_ISREG(st.st_mode))
 		rc.start = ftello(stdin);
-	status = receive(&rc, a->force);
+	status = receive(&rc);
 	stream_release(&rc.in);
 	free(rc.former);
 	if (rc.spool)

@@ -121,7 +121,8 @@ int op_link(struct op_env *env, const struct msg_link_req *req, struct msg_link_
 		r = -EMLINK;
 	if (!r)
 		r = tree_check_link(env, &in, &dir);
-	if (!r)
+	/* A file that a restore links from outside all trees keeps counting for its own. */
+	if (!r && (dir.project || !env->ignores_quota))
 		r = tree_adopt(env, &dir, &in, txn);
 	if (r < 0)
 		return r;

@@ -140,6 +140,8 @@ int tree_check_move(struct op_env *env, const struct inode *from, const struct i
 	uint32_t a = from->project, b = to->project;
 	int r = 0;
 
+	if (env->ignores_quota)
+		return 0;
 	if (is_counting(env) && from->ino != to->ino) {
 		r = tree_of(env->view, from, &a);
 		if (!r)
@@ -153,6 +155,8 @@ int tree_check_link(struct op_env *env, const struct inode *in, const struct ino
 	uint32_t id;
 	int r;
 
+	if (env->ignores_quota)
+		return 0;
 	if (!is_counting(env))
 		return in->project == dir->project ? 0 : -EXDEV;
 	r = tree_of(env->view, dir, &id);

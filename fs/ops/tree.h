@@ -3,7 +3,8 @@
  * Directory trees with a quota of their own. A directory begins one; what is in it belongs to the same tree as it does, and so on
  * below, but for directories that begin another. The inode has the tree's number (project), the tree's row its directory.
  *
- * Nothing goes from one tree to another by another name: rename and link answer EXDEV, and mv(1) copies.
+ * Nothing goes from one tree to another by another name: rename and link answer EXDEV, and mv(1) copies. Only the restore of a
+ * snapshot may cross, because the trees can be younger than the names that it brings back.
  *
  * A tree can begin, and end, while what is below is in use. Then key W|directory says that what is in it may still have another
  * number than the directory; the server lists it, a part at a time, and what it finds there gets the directory's number, and a

@@ -9,6 +9,7 @@
 #include "common/bytes.h"
 #include "fs/inode/dentry.h"
 #include "fs/snapshot/removal.h"
+#include "fs/snapshot/removed_trees.h"
 #include "fs/snapshot/snapshot_view.h"
 #include "wire/snapshot.h"
 
@@ -116,21 +117,22 @@ static int take_change(struct query *q, struct index_scan *scans, size_t nr)
 	put_le64(val, detail);
 	if (r < 0)
 		return r;
+	if (q->req->what == SNAPSHOT_REMOVED_TREES)
+		return key.b[0] == META_INODE ?
+			       removed_trees_describe(&q->sv, get_be64(key.b + 1), &q->items) :
+			       0;
 	return batch_put_key(&q->items, &key, val,
 			     key.b[0] == META_HOLE || key.b[0] == META_SAVED_BLOCKS ? sizeof(val) :
 										      0);
 }
 
-static int list_changes(struct query *q)
+static int merge_indexes(struct query *q, const struct snapshot *until)
 {
-	const struct snapshot_table *t = q->sv.all.table;
-	const struct snapshot *first = q->sv.snapshot, *until = snapshot_by_id(t, q->req->until);
+	const struct snapshot *first = q->sv.snapshot;
 	_cleanup_free_ struct index_scan *scans = NULL;
 	size_t nr;
 	int r = 0;
 
-	if (!until || until->state != SNAPSHOT_READY)
-		return -ESTALE;
 	if (until <= first || q->cursor.len > META_LIVE_KEY_MAX)
 		return -EINVAL;
 	nr = (size_t)(until - first);
@@ -151,6 +153,18 @@ static int list_changes(struct query *q)
 		prefix_scan_end(&scans[i].rows);
 	}
 	return r;
+}
+
+static int list_changes(struct query *q)
+{
+	const struct snapshot *until = snapshot_by_id(q->sv.all.table, q->req->until);
+
+	return until && until->state == SNAPSHOT_READY ? merge_indexes(q, until) : -ESTALE;
+}
+
+static int list_removed_trees(struct query *q)
+{
+	return merge_indexes(q, q->sv.all.table->all + q->sv.all.table->nr);
 }
 
 /* ---- where inodes are ---- */
@@ -237,6 +251,7 @@ int snapshot_query(const struct snapshots *all, const struct msg_snapshot_query_
 		[SNAPSHOT_PARENTS] = list_parents,
 		[SNAPSHOT_NAMES] = list_names,
 		[SNAPSHOT_SPACE] = add_up_space,
+		[SNAPSHOT_REMOVED_TREES] = list_removed_trees,
 	};
 	const struct snapshot *s = snapshot_by_id(all->table, req->id);
 	struct query q = { .req = req };

@@ -2,9 +2,13 @@
 /* Snapshots at the server: what they keep, what they free, and what a change waits for. */
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "cfsd/snapshot/upkeep.h"
 #include "cfsd/volume/request.h"
+#include "cluster/config/junction.h"
+#include "fs/snapshot/numbers.h"
 #include "fs/snapshot/schedule.h"
 #include "tests/lib/snapshot_world.h"
 
@@ -256,6 +260,97 @@ Test(snapshots, only_the_restoring_connection_changes_files)
 	cr_assert_eq(create_at(c, next(c), "g", NULL), 0);
 }
 
+static void begin_unconfirmed(void)
+{
+	const struct msg_snapshot_control_req req = { .action = SNAPSHOT_RESTORE_BEGIN,
+						      .name = "base",
+						      .flags = SNAPSHOT_WILL_CONFIRM };
+
+	cr_assert_eq(control(c, req, NULL), 0);
+	cr_assert_eq(create_at(c, next(c), "f", NULL), -EROFS);
+}
+
+Test(snapshots, a_failover_cancels_a_restore_until_it_is_confirmed)
+{
+	take_snapshot(c, "base");
+	begin_unconfirmed();
+	take_snapshot(c, "before");
+	fail_over(c->w);
+	client_open(c, NULL, 0);
+	cr_assert_eq(act(SNAPSHOT_RESTORE_CONFIRM, NULL), -ESTALE);
+	cr_assert_eq(create_at(c, next(c), "f", NULL), 0);
+}
+
+Test(snapshots, a_confirmed_restore_outlasts_a_failover)
+{
+	take_snapshot(c, "base");
+	begin_unconfirmed();
+	cr_assert_eq(act(SNAPSHOT_RESTORE_CONFIRM, NULL), 0);
+	fail_over(c->w);
+	client_open(c, NULL, 0);
+	cr_assert_eq(create_at(c, next(c), "f", NULL), -EROFS);
+}
+
+static void abandon_restore(uint64_t session, bool makes_change)
+{
+	struct client *command = client_new(c->w, session);
+
+	cr_assert_eq(control(command,
+			     (struct msg_snapshot_control_req){ .action = SNAPSHOT_RESTORE_BEGIN },
+			     NULL),
+		     0);
+	command->session = 0;
+	cr_assert(!makes_change || make_file(command, INODE_ROOT, "half"));
+	rpc_conn_close(command->conn);
+	command->conn = NULL;
+	UNTIL(c->w, !primary_of(c)->serving->snapshots.restorer);
+	cr_assert_eq(act(SNAPSHOT_LIST, NULL), 0);
+}
+
+Test(snapshots, an_abandoned_restore_stays_only_if_it_has_changed_a_file)
+{
+	abandon_restore(101, false);
+	cr_assert_eq(create_at(c, next(c), "f", NULL), 0);
+	abandon_restore(102, true);
+	cr_assert_eq(create_at(c, next(c), "g", NULL), -EROFS);
+	abandon_restore(103, false);
+	cr_assert_eq(create_at(c, next(c), "g", NULL), -EROFS);
+}
+
+static uint32_t scheduled_id(void)
+{
+	const struct snapshot *s = snapshot_schedule_oldest(table());
+
+	return s ? s->id : 0;
+}
+
+Test(snapshots, a_full_table_stops_the_schedule_only_without_a_snapshot_of_its_own)
+{
+	const struct msg_snapshot_control_req monthly = {
+		.action = SNAPSHOT_SCHEDULE,
+		.keep = { .n = SNAPSHOT_PERIODS, .v = { [SNAPSHOT_MONTHLY] = 1 } }
+	};
+	char name[8];
+	uint32_t first;
+
+	for (unsigned i = 0; i < SNAPSHOTS_MAX; i++) {
+		snprintf(name, sizeof(name), "s%u", i);
+		take_snapshot(c, name);
+	}
+	cr_assert_eq(control(c, monthly, NULL), 0);
+	UNTIL(c->w, snapshot_schedule_problem(primary_of(c)));
+	cr_assert(strstr(snapshot_schedule_problem(primary_of(c)), "127 snapshots"));
+	remove_snapshot(c, "s0");
+	UNTIL(c->w, scheduled_id());
+	cr_assert_null(snapshot_schedule_problem(primary_of(c)));
+	first = scheduled_id();
+	/* The month ends. */
+	primary_of(c)->serving->snapshots.table->scheduled_s = DAY;
+	snapshot_by_id(table(), first)->time_s = DAY;
+	UNTIL(c->w, scheduled_id() > first);
+	cr_assert_eq(table()->nr, SNAPSHOTS_MAX);
+}
+
 Test(snapshots, the_old_permissions_of_the_parents_apply)
 {
 	struct msg_mknod_req dir = { .parent = INODE_ROOT, .entry = "d", .mode = S_IFDIR | 0700 };
@@ -282,11 +377,13 @@ Test(snapshots, the_old_permissions_of_the_parents_apply)
 static void follow_schedule(struct snapshot_table *t, uint64_t from_s, uint64_t until_s)
 {
 	for (uint64_t now = from_s; now < until_s; now += 600) {
-		struct snapshot s = snapshot_schedule_next(now);
+		struct snapshot s = snapshot_schedule_next(t, now);
 		const struct snapshot *old;
 
 		if (!snapshot_schedule_is_due(t, now))
 			continue;
+		if (t->nr == SNAPSHOTS_MAX)
+			snapshot_table_delete(t, snapshot_schedule_replaced(t, now)->id);
 		s.state = SNAPSHOT_READY;
 		snapshot_table_add(t, s);
 		t->scheduled_s = now;
@@ -308,4 +405,82 @@ Test(schedule, keeps_the_first_of_each_period_and_survives_an_outage)
 	follow_schedule(&t, 400 * DAY, 400 * DAY + 1);
 	cr_assert_eq(t.nr, 5);
 	cr_assert_str_eq(snapshot_schedule_oldest(&t)->name, "auto-1970-01-06-0000");
+}
+
+static void add_manual(struct snapshot_table *t, size_t nr)
+{
+	while (nr--)
+		snapshot_table_add(t, (struct snapshot){ .state = SNAPSHOT_READY });
+}
+
+Test(schedule, keeps_all_its_snapshots_if_they_just_fit)
+{
+	struct snapshot_table t = { .keep = { [SNAPSHOT_HOURLY] = 120 } };
+
+	add_manual(&t, 7);
+	follow_schedule(&t, DAY, 11 * DAY);
+	cr_assert_str_eq(t.all[7].name, "auto-1970-01-07-0000");
+	cr_assert_str_eq(t.all[126].name, "auto-1970-01-11-2300");
+	cr_assert_eq(snapshot_schedule_shortfall(&t, 0), 0);
+	t.all[7].flags |= SNAPSHOT_HELD;
+	cr_assert_eq(snapshot_schedule_shortfall(&t, 1), 2);
+}
+
+Test(schedule, the_shortest_period_gives_way_but_not_to_a_temporary_snapshot)
+{
+	struct snapshot_table t = { .keep = { [SNAPSHOT_HOURLY] = 24, [SNAPSHOT_DAILY] = 3 } };
+
+	add_manual(&t, SNAPSHOTS_MAX - 5);
+	follow_schedule(&t, DAY, 5 * DAY + 10 * HOUR);
+	cr_assert_str_eq(t.all[122].name, "auto-1970-01-04-0000");
+	cr_assert_str_eq(t.all[124].name, "auto-1970-01-06-0000");
+	cr_assert_str_eq(t.all[126].name, "auto-1970-01-06-0900");
+	t.all[0].flags |= SNAPSHOT_TEMPORARY;
+	cr_assert_null(snapshot_schedule_replaced(&t, 5 * DAY + 10 * HOUR));
+}
+
+Test(schedule, continues_after_the_clock_goes_back)
+{
+	struct snapshot_table t = { .keep = { [SNAPSHOT_HOURLY] = 3 } };
+
+	follow_schedule(&t, DAY, DAY + 1);
+	follow_schedule(&t, 900 * DAY, 900 * DAY + 1);
+	follow_schedule(&t, DAY, DAY + 1);
+	cr_assert_str_eq(t.all[2].name, "auto-1970-01-02-0000.2");
+	follow_schedule(&t, DAY, DAY + 4 * HOUR);
+	cr_assert_str_eq(t.all[0].name, "auto-1970-01-02-0100");
+}
+
+static int by_value(const void *a, const void *b)
+{
+	return memcmp(a, b, sizeof(uint64_t));
+}
+
+Test(numbers, fit_a_double_and_differ_from_each_other_and_from_live_ones)
+{
+	static const uint32_t ids[] = { 1, 2, 8, 9, 128, 129, 512, 513, 4096 };
+	static const uint64_t skips[] = { 0, 1, 15, 16, 63, 64, 255, 256, 1023, 2047 };
+	static const uint64_t counts[] = { 1,	    2,	     (1 << 24) - 1, 1 << 24,
+					   1 << 27, 1 << 30, UINT32_MAX };
+	static const uint8_t slots[] = { 0, 1, 2, SNAPSHOTS_MAX };
+	enum { INODES = 9 * 10 * 7 };
+	uint64_t all[INODES * 5];
+	size_t nr = 0;
+
+	for (size_t i = 0; i < INODES; i++) {
+		const uint32_t fs = ids[i % 9];
+		const uint64_t skip = skips[i / 9 % 10], count = counts[i / 90],
+			       ino = skip << 32 | count;
+		const bool must_fit = (fs <= 8 && skip < 256) || (skip < 16 && count < 1 << 27) ||
+				      (fs <= 512 && skip < 1024 && count < 1 << 24);
+
+		all[nr++] = junction_st_ino(fs, ino);
+		for (size_t k = 0; k < 4; k++) {
+			all[nr++] = snapshot_st_ino(fs, slots[k], ino);
+			cr_assert(!must_fit || !(all[nr - 1] >> 53));
+		}
+	}
+	qsort(all, nr, sizeof(*all), by_value);
+	for (size_t i = 1; i < nr; i++)
+		cr_assert_neq(all[i - 1], all[i]);
 }

@@ -6,7 +6,7 @@
 # shellcheck disable=SC2016 # for the nodes' shells
 . "$(dirname "$0")/../lib/functions.sh"
 requires_lab
-for program in python3 jq restic smbclient; do requires_program $program; done
+for program in python3 jq restic borg smbclient; do requires_program $program; done
 samba=/opt/cfs-test-samba
 [[ -x $samba/usr/sbin/smbd ]] || skip "Samba is missing (./install-deps --programs)"
 pg=$(find /opt/cfs-test-servers /usr/lib/postgresql -name pg_amcheck -printf '%h\n' -quit 2>/dev/null || true)
@@ -18,6 +18,17 @@ lab up 3
 eventually 60 "three replicas are in sync" copies_in_sync node1 3
 step "the examples"
 python3 "$CFS_SRCDIR/tests/lib/examples.py" "$page" timeout -k 2 600 "$CFS_SRCDIR/tests/lab" exec node1 -- env --default-signal
+
+step "the next backups read only what has changed"
+in_home() { on node1 env -C /cluster/home RESTIC_REPOSITORY=/tmp/restic RESTIC_PASSWORD=choose-one bash -eo pipefail -c "$1" </dev/null; }
+# borg does not trust the newest file of a backup, and tar's recipe rounds the time down to a second.
+in_home 'echo 1 >same; sleep 1; echo 1 >edited; sleep 1
+	../in-snapshot restic backup -q .; ../in-snapshot borg create /tmp/borg::one .
+	mkdir /tmp/late; printf "#!/bin/sh\necho 2 >/cluster/home/edited; sleep 1; exec /bin/tar \"\$@\"\n" >/tmp/late/tar
+	chmod +x /tmp/late/tar; PATH=/tmp/late:$PATH sh -e ../tar-home /tmp/one.tar'
+must_be "what restic reads" "$(in_home '../in-snapshot restic backup --json . | jq -s "last | .files_new + .files_changed"')" 1
+must_be "what borg reads" "$(in_home '../in-snapshot borg create --list /tmp/borg::two . 2>&1 | sed -n "s/^[AM] //p"')" edited
+must_be "what tar reads" "$(in_home 'sh -e ../tar-home /tmp/two.tar; tar -tf /tmp/two.tar | grep -v /$')" ./edited
 
 step "after the switch, the nightly job fails and removes nothing"
 before=$(on node1 cfs snapshot list --no-space)

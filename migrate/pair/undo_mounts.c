@@ -50,6 +50,9 @@ int undo_mounts_ask(const char *path, struct undo_command c, struct undo_answer 
 
 		undo_command_format(&c, name);
 		len = getxattr(path, name, &a, sizeof(a));
+		/* The mount of a snapshot can change nothing, like one without a daemon. */
+		if (len < 0 && errno == ENODATA)
+			return -ENOTCONN;
 		if (len != sizeof(a))
 			return len < 0 ? -errno : -EPROTO;
 		if (a.status < 0)

@@ -12,7 +12,6 @@
 #include "cfsd/snapshot/full_disk.h"
 #include "cfsd/snapshot/table_io.h"
 #include "cfsd/volume/reply.h"
-#include "cfsd/volume/room_io.h"
 #include "common/nsec.h"
 #include "fs/snapshot/schedule.h"
 #include "wire/snapshot.h"
@@ -42,7 +41,7 @@ static int list(struct action *a)
 	struct msg_snapshot_control_rep *rep = a->r->rep;
 
 	rep->flags = snapshot_is_freeing(a->v) ? SNAPSHOT_IS_FREEING : 0;
-	if (a->m->keep.n == 2 && room_io_disk_of(a->v, a->m->keep.v[0]) != a->m->keep.v[1])
+	if (a->m->keep.n == 2 && !snapshot_may_free_disk(a->v, a->m->keep.v[0], a->m->keep.v[1]))
 		rep->flags |= SNAPSHOT_IS_ELSEWHERE;
 	return 0;
 }

@@ -6,6 +6,7 @@
 
 #include "fs/quota/quota.h"
 
+/* It exists only as a version, never as a live key. */
 #define KEY_TREE_LIMITS(ino) KEY_OF('q', ino)
 
 static bool is_named_dir(const struct inode *in)

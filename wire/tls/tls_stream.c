@@ -22,6 +22,8 @@
 #include "wire/tls/tls_succession.h"
 
 enum { KEY_UPDATE_LEN = 5 };
+/* RFC 8446, 5.5 allows AES-GCM 2^24.5 full records under one key. */
+enum { RECORDS_PER_KEY = 1 << 24 };
 
 struct tls_stream {
 	SSL *ssl;
@@ -31,6 +33,7 @@ struct tls_stream {
 	const char *reason;
 	int err; /* has ended the stream after the handshake */
 	struct tls_keys sending, receiving;
+	uint64_t records_per_key;
 	unsigned nr_secrets;
 	/* A record that came in pieces, or whose content did not fit the reader's buffer. NULL during the handshake. */
 	uint8_t *record;
@@ -93,6 +96,7 @@ int tls_stream_new(struct tls_identity *id, bool server, struct wire_writer *out
 	if (!s)
 		return -ENOMEM;
 	s->out = out;
+	s->records_per_key = RECORDS_PER_KEY;
 	s->ssl = tls_identity_new_ssl(id);
 	if (s->ssl)
 		bio = BIO_new(tls_identity_bio(id));
@@ -125,6 +129,11 @@ void tls_stream_free(struct tls_stream *s)
 void tls_stream_set_output(struct tls_stream *s, struct wire_writer *out)
 {
 	s->out = out;
+}
+
+void tls_stream_set_records_per_key(struct tls_stream *s, uint64_t nr)
+{
+	s->records_per_key = nr;
 }
 
 void tls_stream_lend(struct tls_stream *s, const uint8_t *bytes, size_t len)
@@ -265,15 +274,21 @@ static int take_alert(struct tls_stream *s, uint8_t alert)
 	return fail(s, alert_errno(reason) ?: -EBADMSG, ERR_reason_error_string(ERR_PACK(ERR_LIB_SSL, 0, reason)));
 }
 
+/* It asks for no update in return, because each end counts its own records. */
+static int send_key_update(struct tls_stream *s)
+{
+	static const uint8_t update[KEY_UPDATE_LEN] = { SSL3_MT_KEY_UPDATE, 0, 0, 1, SSL_KEY_UPDATE_NOT_REQUESTED };
+
+	if (send_record(s, TLS_TYPE_HANDSHAKE, update, sizeof(update)) < 0)
+		return s->err;
+	return tls_keys_update(&s->sending) < 0 ? fail(s, -ENOMEM, "no memory") : 0;
+}
+
 static int take_key_update(struct tls_stream *s, bool is_requested)
 {
-	static const uint8_t answer[KEY_UPDATE_LEN] = { SSL3_MT_KEY_UPDATE, 0, 0, 1, SSL_KEY_UPDATE_NOT_REQUESTED };
-
-	if (is_requested && send_record(s, TLS_TYPE_HANDSHAKE, answer, sizeof(answer)) < 0)
+	if (is_requested && send_key_update(s) < 0)
 		return s->err;
-	if ((is_requested && tls_keys_update(&s->sending) < 0) || tls_keys_update(&s->receiving) < 0)
-		return fail(s, -ENOMEM, "no memory");
-	return 0;
+	return tls_keys_update(&s->receiving) < 0 ? fail(s, -ENOMEM, "no memory") : 0;
 }
 
 /* Content that is not data. Nobody resumes a session, so a server's tickets are dropped. */
@@ -366,8 +381,11 @@ ssize_t tls_stream_read(struct tls_stream *s, void *buf, size_t len)
 int tls_stream_write(struct tls_stream *s, const void *buf, size_t len)
 {
 	assert(s->record || s->err);
-	for (size_t done = 0; !s->err && done < len; done += TLS_CONTENT_MAX)
+	for (size_t done = 0; !s->err && done < len; done += TLS_CONTENT_MAX) {
+		if (s->sending.sequence >= s->records_per_key && send_key_update(s) < 0)
+			break;
 		send_record(s, TLS_TYPE_DATA, (const uint8_t *)buf + done, MIN(len - done, TLS_CONTENT_MAX));
+	}
 	return s->err;
 }
 

@@ -21,6 +21,8 @@ struct tls_stream;
 int tls_stream_new(struct tls_identity *id, bool server, struct wire_writer *out, struct tls_stream **ret_s);
 void tls_stream_free(struct tls_stream *s);
 void tls_stream_set_output(struct tls_stream *s, struct wire_writer *out);
+/* The stream renews its sending key after NR records of data. The default is 2^24. */
+void tls_stream_set_records_per_key(struct tls_stream *s, uint64_t nr);
 
 /* Lends received bytes until the next call of handshake or read that returns 0; by then all were taken. */
 void tls_stream_lend(struct tls_stream *s, const uint8_t *bytes, size_t len);

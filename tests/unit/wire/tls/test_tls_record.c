@@ -179,6 +179,35 @@ Test(tls_record, keys_are_renewed)
 	}
 }
 
+static void count_key_update(int is_sent, int version, int type, const void *message, size_t len,
+			     SSL *ssl, void *counter)
+{
+	(void)version, (void)ssl;
+	if (!is_sent && type == SSL3_RT_HANDSHAKE && len &&
+	    *(const uint8_t *)message == SSL3_MT_KEY_UPDATE)
+		++*(unsigned *)counter;
+}
+
+Test(tls_record, the_sender_renews_its_key_at_the_limit)
+{
+	enum { LIMIT = 3, RECORDS_PER_WRITE = LEN / TLS_CONTENT_MAX + 1 };
+
+	for (int variant = 0; variant < NR_VARIANTS; variant++) {
+		unsigned nr_updates = 0;
+
+		connect_variant(variant);
+		tls_stream_set_records_per_key(ours, LIMIT);
+		SSL_set_msg_callback(theirs, count_key_update);
+		SSL_set_msg_callback_arg(theirs, &nr_updates);
+		for (unsigned i = 1; i <= 100; i++) {
+			we_send(LEN);
+			cr_assert_eq(nr_updates, (i * RECORDS_PER_WRITE - 1) / LIMIT);
+			they_send(LEN, ROOM, ROOM);
+		}
+		SSL_set_msg_callback(theirs, NULL);
+	}
+}
+
 static void assert_refused(size_t len)
 {
 	memset(got, 0xff, sizeof(got));

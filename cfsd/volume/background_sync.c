@@ -5,9 +5,6 @@
 #include "cfsd/volume/errand.h"
 #include "cfsd/volume/loss.h"
 
-/* An older version would write without making marks. */
-enum { MARKS_LEVEL = 9 };
-
 static int run(struct store *s, void *ctx)
 {
 	(void)ctx;

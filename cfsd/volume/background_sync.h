@@ -8,6 +8,9 @@
 
 #include "cfsd/volume/volume.h"
 
+/* An older version would write without making marks. */
+enum { MARKS_LEVEL = 9 };
+
 /* The slow tick of an idle filesystem is often enough. */
 void background_sync_tick(struct volume *v);
 

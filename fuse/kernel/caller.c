@@ -240,6 +240,11 @@ bool caller_is_killed(uint32_t thread)
 	return !proc_status_read_thread((pid_t)thread, (pid_t)thread, &s) && s.sig_pending & 1u << (SIGKILL - 1);
 }
 
+bool caller_is_gone(uint32_t thread)
+{
+	return kill((pid_t)thread, 0) < 0 && errno == ESRCH;
+}
+
 /* The letter of ps(1); 0: cannot be told. Reading `stat` would wait for a thread in execve(2), which may wait for us. */
 static char state_of(uint32_t thread)
 {

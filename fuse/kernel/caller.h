@@ -20,6 +20,7 @@ int caller_read(uint32_t thread, const char *file, char *text, size_t size);
 
 /* Is SIGKILL pending for it? The kernel turns every fatal signal into that one. */
 bool caller_is_killed(uint32_t thread);
+bool caller_is_gone(uint32_t thread);
 
 struct caller_call {
 	long number;

@@ -5,7 +5,6 @@
 #include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -186,7 +185,7 @@ static bool is_abandoned(const struct request *rq)
 
 	if (!thread || rq->op.core.change)
 		return false;
-	return caller_is_killed(thread) || (rq->fills && rq->size > (uint64_t)getpagesize() && kill((pid_t)thread, 0) < 0 && errno == ESRCH);
+	return caller_is_killed(thread) || (rq->fills && rq->size > (uint64_t)getpagesize() && caller_is_gone(thread));
 }
 
 static void warn_of_wait(struct request *rq, uint64_t now)

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cfsd/store/dirty.h"
+#include "cfsd/volume/background_sync.h"
 #include "common/bytes.h"
 
 enum { ALL_NODES = NODE_BIT(SIM_NODES + 1) - NODE_BIT(1) };
@@ -33,7 +34,7 @@ struct tally *tally_new(struct run *r)
 
 	assert(t);
 	t->run = r;
-	t->lacks_marks = r->config->level < LEVEL_NEWEST;
+	t->lacks_marks = r->config->level < MARKS_LEVEL;
 	t->first_members = tally_set_of(fs->members, fs->nr_members);
 	tally_follow(t);
 	return t;

@@ -27,6 +27,14 @@ bool __wrap_caller_went_on(uint32_t thread, bool may_sleep, uint64_t *mark)
 	return breaks_on(THREAD_UNWAITED) || (kernel_went_on(os_self->kernel, thread) && ((*mark)++ || world_chance(os_self->w, 800000)));
 }
 
+/* The host does not know simulated threads. They do not read ahead, so each outlives its requests. */
+WRAPS(caller_is_gone);
+bool __wrap_caller_is_gone(uint32_t thread)
+{
+	(void)thread;
+	return false;
+}
+
 /* Programs here never call sync(2), nor lock by an open file with fcntl(2); the mount asks only to tell those apart. */
 int __wrap_caller_system_call(uint32_t thread, struct caller_call *ret_call)
 {

@@ -146,6 +146,7 @@ void follower_accept(struct volume *v, const struct repl_action *a)
 	rpc_reply(f->attach, 0, &rep);
 	f->attach = NULL;
 	rollback_note_joined(v);
+	damage_retry_all(store_damage(v->store));
 	f->copies = a->mode == REPL_MODE_COPY;
 	f->acked = f->copies ? 0 : a->pos.lsn;
 }

@@ -64,11 +64,14 @@ bool repair_holds_back(struct request *r)
 {
 	struct volume *v = r->v;
 	const struct config_fs *fs = repl_config(v->repl);
+	const bool are_all_in_sync = fs->nr_in_sync == fs->nr_members;
 	const struct damaged_chunk *c;
 
-	if (fs->nr_in_sync == fs->nr_members)
+	if (are_all_in_sync && !store_damage(v->store)->chunks)
 		return false;
 	check_edges(v->store, &v->txn);
+	if (are_all_in_sync)
+		return repair_is_coming(r);
 	c = damage_of(v, store_damage(v->store)->refused);
 	return (undecided_may_exist(v) && store_damage(v->store)->undecided.ino) ||
 	       repair_is_coming(r) || (c && !c->attempts.is_lost);
@@ -167,11 +170,13 @@ static void end_round(struct volume *v, struct damaged_chunk *c)
 
 /* ---- blocks have come ---- */
 
+/* The metadata has the new checksum of a block that was changed while it was damaged. */
 static int sync_file(struct store *s, void *ctx)
 {
 	const struct volume *v = ctx;
 
-	return store_data(s)->ops->sync(store_data(s), v->repairing.chunk.ino);
+	return store_data(s)->ops->sync(store_data(s), v->repairing.chunk.ino) ?:
+		       meta_sync(store_meta(s));
 }
 
 /* 1: the block is replaced; 0: the other replica's is no better. */

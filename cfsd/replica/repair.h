@@ -10,8 +10,9 @@
 
 /*
  * R has run, and its changes are in v->txn. Must it count as failed with EIO? That is so if it has
- * met an undecided block. It is also so if it changes a part of a damaged block while a replica is
- * out of sync: without its checksum, the block could no longer be taken from that replica.
+ * met an undecided block. It is also so if it changes a part of a damaged block that another
+ * replica may have: without its checksum, the block could no longer be taken from a replica that is
+ * out of sync, or that loses power. While all are in sync, it looks only if damage is known.
  */
 bool repair_holds_back(struct request *r);
 /* R has failed with EIO. Was that for a damaged block, and shall R wait for its repair? */

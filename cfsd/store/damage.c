@@ -261,6 +261,12 @@ void damage_retry(struct damage *d, uint64_t ino, uint64_t off, uint64_t end)
 	}
 }
 
+void damage_retry_all(struct damage *d)
+{
+	for (struct damaged_chunk *c = d->chunks; c; c = c->hh.next)
+		c->attempts.next_ms = 0;
+}
+
 void damage_note_change(struct damage *d, uint64_t ino, uint64_t off, uint64_t end)
 {
 	damage_retry(d, ino, off, end);

@@ -76,6 +76,8 @@ int damage_count_replaced(struct damage *d, const struct damaged_chunk *chunk, u
 
 /* A chunk is due at once when a record, a resync or a scrub has touched it. OFF, END: bytes. */
 void damage_retry(struct damage *d, uint64_t ino, uint64_t off, uint64_t end);
+/* All are due when another replica can be asked. */
+void damage_retry_all(struct damage *d);
 /* A record changes the bytes from OFF up to END. */
 void damage_note_change(struct damage *d, uint64_t ino, uint64_t off, uint64_t end);
 

@@ -161,6 +161,38 @@ Test(repair, a_partial_write_to_a_damaged_block_gets_it_repaired)
 	cr_assert(has_all_checksums(1) && has_all_checksums(3));
 }
 
+/* As after a long time of failed attempts. */
+static void postpone_repair(uint32_t node)
+{
+	uint8_t byte;
+
+	cr_assert_eq(store_read_checked(store_of(node), ino, &byte, 1, AT), -EIO);
+	store_damage(store_of(node))->chunks->attempts.next_ms = UINT64_MAX;
+}
+
+/* After a power loss, no other replica could repair a block that has lost its checksum. */
+Test(repair, a_partial_write_waits_for_the_repair_of_known_damage)
+{
+	set_up(3);
+	for (int i = 0; i < 5; i++) {
+		flip(1, AT);
+		postpone_repair(1);
+		write_at(AT + 10, 10);
+		cr_assert(is_intact(1) && has_all_checksums(1));
+	}
+}
+
+Test(repair, a_replica_that_returns_is_asked_at_once)
+{
+	set_up(2);
+	node_down(w, 2);
+	UNTIL(w, nr_in_sync(w) == 1);
+	flip(1, AT);
+	postpone_repair(1);
+	node_up(w, 2);
+	UNTIL(w, is_intact(1));
+}
+
 Test(repair, bytes_without_a_checksum_must_match_ours)
 {
 	set_up(2);

@@ -75,6 +75,7 @@ enum {
 	REPL_ATTACH_LOST = 1 << 0,  /* the store is empty, half copied or lost writes: only a copy will do */
 	REPL_ATTACH_SURVIVED = 1 << 1, /* with LOST: it was whole until it lost writes; what was synced is there */
 	REPL_ATTACH_UNCONFIRMED = 1 << 2, /* it has neither served nor followed since it was opened */
+	/* Bits 8 to 31 are those of rollback_attach_flags(). */
 };
 /* ATTACHED status in the place of -ENOSPC: the member must not delete its replica to make room. */
 #define REPL_KEEP_REPLICA (-EDQUOT)

@@ -16,8 +16,8 @@ struct witness *witness_open(const char *path, const char *dir, uint64_t boot)
 		w->state = WITNESS_IDLE;
 	if (w->state == WITNESS_WATCHING && w->mount && mount && w->mount != mount)
 		w->state = WITNESS_LOST;
-	if (w->state != WITNESS_WATCHING)
-		w->is_connected = false;
+	if (w->boot != boot || w->state == WITNESS_LOST)
+		w->is_continuous = false;
 	w->boot = boot;
 	w->mount = mount;
 	return w;
@@ -53,9 +53,12 @@ bool witness_saw_applied(const struct witness *w, uint64_t lsn)
 
 void witness_begin(struct witness *w, uint64_t lsn)
 {
+	if (!w)
+		return;
+	if (lsn < w->lsn)
+		w->is_continuous = false;
 	witness_note_position(w, lsn);
-	if (w)
-		w->state = WITNESS_WATCHING;
+	w->state = WITNESS_WATCHING;
 }
 
 void witness_note_position(struct witness *w, uint64_t lsn)
@@ -64,15 +67,15 @@ void witness_note_position(struct witness *w, uint64_t lsn)
 		atomic_store_explicit(&w->lsn, lsn, memory_order_relaxed);
 }
 
-void witness_note_connected(struct witness *w, bool is_connected)
+void witness_note_replicating(struct witness *w)
 {
 	if (w)
-		w->is_connected = is_connected;
+		w->is_continuous = true;
 }
 
-bool witness_is_connected(const struct witness *w)
+bool witness_is_continuous(const struct witness *w)
 {
-	return w && w->is_connected;
+	return w && w->is_continuous;
 }
 
 void witness_note_loss(struct witness *w)

@@ -24,9 +24,10 @@ bool witness_saw_applied(const struct witness *w, uint64_t lsn);
 /* The replica is open, and any earlier loss is recorded on its disk. */
 void witness_begin(struct witness *w, uint64_t lsn);
 void witness_note_position(struct witness *w, uint64_t lsn);
-void witness_note_connected(struct witness *w, bool is_connected);
-/* Before the first such note: the last process was killed while the replica was connected. */
-bool witness_is_connected(const struct witness *w);
+/* The replica replicates with another one, so it has not gone back in time. */
+void witness_note_replicating(struct witness *w);
+/* It has done so in this boot, and each process since has found it where the last one left it. */
+bool witness_is_continuous(const struct witness *w);
 /* Any thread. */
 void witness_note_loss(struct witness *w);
 /* Everything is durable, so nothing can be lost before the next witness_begin(). */

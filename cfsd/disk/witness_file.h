@@ -15,7 +15,7 @@ struct witness {
 	uint64_t boot;
 	uint64_t mount; /* witness_mount_id() */
 	_Atomic uint64_t lsn; /* of the last applied record */
-	_Atomic uint64_t is_connected; /* the replica serves, or follows its primary */
+	_Atomic uint64_t is_continuous; /* see witness_is_continuous() */
 };
 
 /* Maps the file PATH, and creates it with zeros if necessary. NULL: it has logged why not. */

@@ -68,7 +68,7 @@ static void source_up(void *ctx, struct rpc_conn *conn)
 		.fs = v->fs,
 		.epoch = repl_epoch(v->repl),
 		.pos = repl_position(v->repl),
-		.flags = v->following.attach_flags,
+		.flags = v->following.attach_flags | rollback_attach_flags(v),
 	};
 
 	room_io_measure(v, &m.total, &m.free);

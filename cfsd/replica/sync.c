@@ -24,9 +24,13 @@
 #include "cfsd/volume/reply.h"
 #include "cluster/config/times.h"
 #include "common/log.h"
+#include "fs/inode/inode.h"
 
 /* Longer than any disk should take; one that takes longer is let go. */
 enum { MEMBER_SYNC_MS = 20000 };
+
+/* A program that goes on syncing has this long to make the next note durable itself. */
+enum { NOTE_GRACE_MS = 100 };
 
 enum asked { ASKED_NOT, ASKED, ASKED_DONE };
 
@@ -219,6 +223,23 @@ int sync_start_own(struct volume *v, uint64_t ino, void (*finish)(struct volume 
 	return s;
 }
 
+/* A failure means that this node stops serving, or that its replica counts as lost. */
+static void note_synced(struct volume *v, int status)
+{
+	(void)v, (void)status;
+}
+
+/* Nothing on the disks says yet that the last fsyncs have returned, so a replica that lacks them would look intact. */
+static void sync_last_note(struct volume *v)
+{
+	if (!v->rollback.sync_at_ms || volume_now_ms(v) < v->rollback.sync_at_ms || !v->serves || handover_is_under_way(v) ||
+	    v->queues[WAIT_DISKS])
+		return;
+	v->rollback.sync_at_ms = 0;
+	if (repl_config(v->repl)->nr_in_sync > 1 && !rollback_note_committed(v))
+		sync_start_own(v, INODE_ROOT, note_synced);
+}
+
 bool sync_step(struct volume *v)
 {
 	struct request *r = v->queues[WAIT_DISKS];
@@ -228,6 +249,8 @@ bool sync_step(struct volume *v)
 		r = r->next;
 	if (!r || (r->lsn > v->serving->committed && !rollback_note_is_recent(v)))
 		return false;
+	if (r->finish != note_synced)
+		v->rollback.sync_at_ms = rollback_note_is_recent(v) ? v->rollback.recent_until_ms + NOTE_GRACE_MS : 0;
 	s = rollback_note_is_recent(v) ? 0 : rollback_note_committed(v);
 	r->lsn = store_position(v->store).lsn;
 	if (!s)
@@ -269,8 +292,9 @@ static void ping(struct volume *v, struct follower *f)
 	f->asked = errand_call(v, MSG_ping, &(struct msg_ping_req){ 0 }, e) == 0;
 }
 
-void sync_listen(struct volume *v)
+void sync_tick(struct volume *v)
 {
+	sync_last_note(v);
 	for (const struct request *r = v->queues[WAIT_DISKS]; r; r = r->next) {
 		const struct sync_job *job = r->own;
 

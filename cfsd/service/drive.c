@@ -340,7 +340,7 @@ static void on_tick(uv_timer_t *timer)
 {
 	static void (*const chores[])(struct volume *v) = {
 		volume_check_lease, tick_core, loss_hand_over, loss_free_copy, loss_adopt_lengths, background_sync_tick,
-		free_removed, rollback_tick, report, move_io_tick, serve_tick, sync_listen, heal_tick, repair_tick, scrub_tick,
+		free_removed, rollback_tick, report, move_io_tick, serve_tick, sync_tick, heal_tick, repair_tick, scrub_tick,
 		meta_check_tick, recover_tick, data_loss_tick, snapshot_tick, spreading_tick,
 	};
 	struct volume *v = timer->data;

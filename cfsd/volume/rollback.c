@@ -6,6 +6,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "cfsd/volume/commit.h"
 #include "cfsd/volume/data_loss.h"
@@ -25,6 +26,12 @@ enum { NOTE_EVERY_MS = 1000, TELL_WAITING_MS = 3000 };
 
 /* The configuration shows within this time whether a node lives. */
 enum { NODE_STATE_LAG_MS = 2000 };
+
+/*
+ * The flags of repl_attach have a number from this bit on: 1 + how many of the backup's last
+ * records it does not know to be committed. 0: it does not say. Older versions ignore these bits.
+ */
+enum { UNCOMMITTED_SHIFT = 8 };
 
 /* ---- the note of what is committed ---- */
 
@@ -122,8 +129,6 @@ void rollback_open(struct volume *v)
 	char dir[PATH_MAX];
 
 	rb->opened_ms = volume_now_ms(v);
-	if (witness_is_connected(store_witness(v->store)))
-		rb->killed_at = store_position(v->store);
 	rb->noted = load_note(v, &rb->was_in_sync);
 	volume_post(v, (struct repl_event){ .type = REPL_EV_OPENED, .pos = rb->noted });
 	rb->is_copied = dir_of(v, dir) && origin_is_elsewhere(dir);
@@ -158,13 +163,11 @@ static void check_floor(struct volume *v)
 
 void rollback_note_role(struct volume *v)
 {
-	bool is_connected = v->serves ||
-			    (v->following.conn && v->following.told_free != UINT64_MAX);
-
-	if (!v->store || is_connected == v->rollback.is_connected)
+	if (!v->store || witness_is_continuous(store_witness(v->store)))
 		return;
-	v->rollback.is_connected = is_connected;
-	witness_note_connected(store_witness(v->store), is_connected);
+	if (v->serves ? repl_can_hand_over(v->repl, 0) :
+			v->following.conn && v->following.told_free != UINT64_MAX)
+		witness_note_replicating(store_witness(v->store));
 }
 
 void rollback_confirm(struct volume *v, struct wire_logpos pos)
@@ -173,6 +176,22 @@ void rollback_confirm(struct volume *v, struct wire_logpos pos)
 		return;
 	v->rollback.confirmed = pos;
 	v->rollback.node_ahead = 0;
+	v->rollback.ahead_committed_lsn = 0;
+}
+
+uint32_t rollback_attach_flags(const struct volume *v)
+{
+	uint64_t nr = repl_position(v->repl).lsn - repl_known_committed(v->repl).lsn;
+
+	return nr < UINT32_MAX >> UNCOMMITTED_SHIFT ? (uint32_t)(nr + 1) << UNCOMMITTED_SHIFT : 0;
+}
+
+/* 0: unknown. */
+static uint64_t committed_lsn_of(const struct msg_repl_attach_req *m)
+{
+	uint64_t number = m->flags >> UNCOMMITTED_SHIFT;
+
+	return number && number <= m->pos.lsn ? m->pos.lsn - (number - 1) : 0;
 }
 
 void rollback_check_member(struct volume *v, uint32_t node, const struct msg_repl_attach_req *m)
@@ -192,8 +211,10 @@ void rollback_check_member(struct volume *v, uint32_t node, const struct msg_rep
 		 "discarded. If this machine was restored from a snapshot, they may have been "
 		 "synced: check the latest changes",
 		 v->name, file_service_node(v->svc, node));
+	rb->ahead_committed_lsn = MAX(rb->ahead_committed_lsn, committed_lsn_of(m));
 	if (rb->node_ahead) {
-		if (logpos_is_before(rb->killed_at, rb->confirmed))
+		if (rb->ahead_committed_lsn > rb->confirmed.lsn ||
+		    !witness_is_continuous(store_witness(v->store)))
 			data_loss_note(v, LOSS_RESTORED);
 		rollback_confirm(v, m->pos);
 	} else {

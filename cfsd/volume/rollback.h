@@ -18,13 +18,13 @@ struct rollback {
 	struct wire_logpos noted; /* no new note is needed while no more than this is committed */
 	uint64_t note_at_ms; /* without an fsync, the next note is not written before */
 	uint64_t recent_until_ms; /* of rollback_note_is_recent() */
+	uint64_t sync_at_ms; /* when the note of the last fsync must be made durable; 0: it is */
 	uint64_t joined_lsn; /* when a replica last joined, or this one began to serve */
 	/* At the server: no other replica has more of the earlier log, unless this one went back.
 	 */
 	struct wire_logpos confirmed;
 	uint32_t node_ahead; /* the first that had more all the same; 0: none */
-	struct wire_logpos killed_at; /* where the death of cfsd cut the replica off; or zeros */
-	bool is_connected; /* as last told to the witness */
+	uint64_t ahead_committed_lsn; /* the most that such a replica knew to be committed */
 	uint64_t opened_ms;
 	uint64_t tell_at_ms; /* when to say that the copy was compared with none; 0: never */
 	bool was_in_sync; /* by the note that the store had when it was opened */
@@ -45,16 +45,20 @@ void rollback_note_joined(struct volume *v);
 /*
  * Whether an fsync can do without a note of its own. It syncs the last one, which is less than a
  * second old, and shows up any backup of a stopped replica. A disk snapshot of a running replica
- * does not count as intact anyway. rollback_check_member() finds one with the machine's memory.
+ * does not count as intact anyway. For one with the machine's memory, sync_tick() syncs a later
+ * note.
  */
 bool rollback_note_is_recent(const struct volume *v);
 /* At the server: it has taken over at POS, or an in-sync replica has acknowledged POS. */
 void rollback_confirm(struct volume *v, struct wire_logpos pos);
+/* At a backup: the part of the flags of its repl_attach that rollback_check_member() needs. */
+uint32_t rollback_attach_flags(const struct volume *v);
 /*
  * At the server: NODE attaches. If it has lost power, and has records that this replica lacks, an
  * fsync may have returned for them. One such replica gives a warning, because a primary that was
- * cut off has such records too. Two count as a loss of data, unless this replica has missed the
- * records because its cfsd was killed: a restored machine runs on, and sees its connections end.
+ * cut off has such records too. Two count as a loss of data, unless neither knows those records to
+ * be committed, and the witness shows that this replica has not gone back. It was then cut off or
+ * its cfsd had ended, so it never acknowledged the records, and no fsync has returned for them.
  */
 void rollback_check_member(struct volume *v, uint32_t node, const struct msg_repl_attach_req *m);
 

@@ -32,7 +32,7 @@ static int open_store(void *ctx, uint32_t fs, enum store_how how, struct store *
 			r = store_give_up_meta(n->dir);
 		store_remove_given_up(n->dir);
 		if (!r)
-			r = store_open_disk(n->dir, &n->store);
+			r = store_open_replica(n->dir, n->witness, &n->store);
 		if (r < 0)
 			return r;
 	} else {

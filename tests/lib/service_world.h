@@ -25,6 +25,7 @@ struct node {
 	struct file_service *svc;
 	uint16_t port;
 	bool leased;
+	const char *witness; /* the path of the store's witness; NULL: it has none */
 	uint64_t capacity; /* 0: the store is on disk */
 	struct store *store; /* as last opened; the service's */
 	int open_error;	     /* not 0: the store cannot be opened */

@@ -26,6 +26,12 @@ timeout 1200 "$sim" --seed 4779
 timeout 1200 "$sim" --seed 14822
 # A repaired replica has a later file under a name, from a primary whose clock is behind.
 timeout 1200 "$sim" --seed 17542
+# A write changes a part of a block that only one replica has intact, and all lose power.
+timeout 1200 "$sim" --seed 672265864
+# A read of several pages waits for a tier that is down.
+timeout 1200 "$sim" --seed 672266380
+# Two nodes lose power with records that the third, which is cut off, has not received.
+timeout 1200 "$sim" --seeds "1-$((${CFS_SIM_SEEDS:-2000} / 20 + 6))" --scenario cut-and-power/files
 # No seed picks these scenarios by itself. Short runs leave them out.
 ((${CFS_SIM_SEEDS:-2000} < 2000)) || timeout 1200 "$sim" --seeds 1-200 --scenario slow-drops/contents
 ((${CFS_SIM_SEEDS:-2000} < 2000)) || timeout 1200 "$sim" --seeds 1-50 --scenario corosync

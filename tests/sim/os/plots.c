@@ -182,6 +182,25 @@ static int darken_others(struct run *r)
 	return 0;
 }
 
+/* Any of the three becomes "the standby" and is cut off. Mostly the others have not noticed yet at the next step. */
+static int cut_one_off(struct run *r)
+{
+	if (!between(r, 0, 3)) {
+		uint32_t primary = server;
+
+		server = standby;
+		standby = primary;
+	}
+	cut_both(r, standby, server);
+	cut_both(r, standby, third);
+	return hurry(r, between(r, 5, between(r, 0, 2) ? 100 : 800));
+}
+
+static int maybe_kill_standby(struct run *r)
+{
+	return between(r, 0, 3) ? 0 : kill_standby(r);
+}
+
 static int darken_standby(struct run *r)
 {
 	node_lose_power(r->nodes[standby - 1], down_us(r));
@@ -388,6 +407,7 @@ static const step_fn plots[][STEPS_MAX + 1] = {
 	[PLOT_CASCADE] = { work, darken_others, await_standby_alone, darken_standby },
 	[PLOT_BLACKOUT] = { work, darken_others, darken_standby },
 	[PLOT_BROWNOUT] = { work, darken_others, kill_standby_for_long },
+	[PLOT_CUT_AND_POWER] = { work, cut_one_off, darken_others, go_on, maybe_kill_standby, heal },
 	[PLOT_EXILE] = { work, exile_looker, heal },
 	[PLOT_COMA] = { look_around, change_again, freeze_looker },
 	[PLOT_LONG_COMA] = { work, look_for_long, change_again, freeze_looker_for_long, change_much },

@@ -90,6 +90,7 @@ enum plot {
 	PLOT_ECHO,	/* others see the looker's changes long before it has the answers */
 	PLOT_EVICTION,	/* the looker is cut off in the middle of its changes, and the others need what it owns */
 	PLOT_BROWNOUT,	/* two nodes lose power, and the third is away with a whole copy */
+	PLOT_CUT_AND_POWER, /* one node is cut off, and then the two others lose power */
 	PLOT_BLACKOUT,	/* all lose power at once */
 	PLOT_CASCADE,	/* a standby is the last to lose power */
 	PLOT_REJOIN,	/* the copy that has just come into sync is the last to lose power */

@@ -121,6 +121,7 @@ static const struct kind {
 	{ "echo", 1, { .plot = PLOT_ECHO }, NULL },
 	{ "eviction", 2, { .plot = PLOT_EVICTION }, NULL },
 	{ "brownout", 2, { .plot = PLOT_BROWNOUT }, NULL },
+	{ "cut-and-power", 0, { .plot = PLOT_CUT_AND_POWER, .power = true }, NULL },
 	{ "blackout", 4, { .plot = PLOT_BLACKOUT, .power = true }, NULL },
 	{ "cascade", 2, { .plot = PLOT_CASCADE, .power = true }, NULL },
 	{ "rejoin", 2, { .plot = PLOT_REJOIN, .power = true }, NULL },

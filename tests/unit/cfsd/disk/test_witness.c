@@ -113,3 +113,28 @@ Test(witness, a_closed_replica_has_nothing_to_lose)
 	cr_assert_eq(copy_state_note_closed(s), 0);
 	cr_assert_not(restart());
 }
+
+/* The replica is closed, and opened again at LSN in BOOT_ID. */
+static bool is_continuous_at(uint64_t boot_id, uint64_t lsn)
+{
+	struct witness *w;
+	bool is_continuous;
+
+	witness_end(store_witness(s));
+	w = witness_open(path, dir.path, boot_id);
+	witness_begin(w, lsn);
+	is_continuous = witness_is_continuous(w);
+	witness_close(w);
+	return is_continuous;
+}
+
+Test(witness, a_replica_is_continuous_until_it_goes_back_or_the_machine_boots)
+{
+	cr_assert_not(is_continuous_at(BOOT, 10));
+	witness_note_replicating(store_witness(s));
+	cr_assert(is_continuous_at(BOOT, 10));
+	cr_assert_not(is_continuous_at(BOOT, 9));
+	cr_assert_not(is_continuous_at(BOOT, 9), "a second start must not hide the restore");
+	witness_note_replicating(store_witness(s));
+	cr_assert_not(is_continuous_at(BOOT + 1, 9));
+}

@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "cfsd/disk/witness.h"
 #include "cfsd/volume/data_loss.h"
 #include "cfsd/volume/volume.h"
 #include "fs/kv/meta_key.h"
@@ -380,9 +381,9 @@ Test(service, last_copy_that_cannot_sync_serves_and_promises_nothing)
 /* What is on the disk of a node that is down says that another boot had it open. */
 static void lose_power(struct world *w, uint32_t id)
 {
-	struct store *s;
+	struct store *s = NULL;
 
-	cr_assert_eq(store_open_disk(w->nodes[id].dir, &s), 0);
+	UNTIL(w, s || store_open_disk(w->nodes[id].dir, &s) == 0); /* a sync may still have it */
 	cr_assert_eq(copy_state_note_lost(s), 0);
 	store_close(s);
 }
@@ -424,12 +425,15 @@ Test(service, all_lose_power_and_the_chosen_one_goes_on)
 	world_free(w);
 }
 
-/* Node 1 serves, and lacks the last synced change if it GOES_BACK. The others have lost power. */
-static bool is_loss_recorded(bool goes_back)
+/*
+ * Node 1 serves, and lacks the last synced change if it GOES_BACK. The others have lost power.
+ * WITH_MEMORY: its witness has gone back with it, and the others have a note of that change's commit.
+ */
+static bool is_loss_recorded(bool goes_back, bool with_memory)
 {
 	struct world *w = world_of(3);
 	struct client *c = client_new(w, 100);
-	char copy[256];
+	char copy[256], witness[64];
 	json_t *loss;
 	uint64_t ino;
 	bool is_recorded;
@@ -440,6 +444,13 @@ static bool is_loss_recorded(bool goes_back)
 	cr_assert_eq(system(copy), 0);
 	cr_assert_eq(append_at(c, next(c), ino, "synced", NULL), 0);
 	cr_assert_eq(fsync_ino(c, ino), 0);
+	if (with_memory) {
+		const struct volume *v = volume_find(w->nodes[1].svc, FS);
+
+		UNTIL(w, !v->rollback.sync_at_ms && !v->queues[WAIT_DISKS]);
+		snprintf(witness, sizeof(witness), "%s/witness", w->dir);
+		w->nodes[1].witness = witness;
+	}
 	for (uint32_t id = 1; id <= NODES; id++)
 		node_down(w, id);
 	if (goes_back)
@@ -447,6 +458,8 @@ static bool is_loss_recorded(bool goes_back)
 	set_in_sync(w, (uint32_t[]){ 1 }, 1, 1);
 	node_up(w, 1);
 	UNTIL(w, volume_find(w->nodes[1].svc, FS) && volume_find(w->nodes[1].svc, FS)->serves);
+	witness_note_replicating(store_witness(w->nodes[1].store));
+	cr_assert_eq(witness_is_continuous(store_witness(w->nodes[1].store)), with_memory);
 	for (uint32_t id = 2; id <= NODES; id++) {
 		lose_power(w, id);
 		node_up(w, id);
@@ -459,11 +472,38 @@ static bool is_loss_recorded(bool goes_back)
 	return is_recorded;
 }
 
-/* As after a snapshot with the machine's memory, which looks intact. */
+/* As after a snapshot that is restored within one boot, which looks intact. */
 Test(service, a_server_that_lacks_what_both_survivors_have_records_a_loss)
 {
-	cr_assert(is_loss_recorded(true));
-	cr_assert_not(is_loss_recorded(false));
+	cr_assert(is_loss_recorded(true, false));
+	cr_assert_not(is_loss_recorded(false, false));
+}
+
+Test(service, a_server_that_was_resumed_with_its_memory_records_a_loss)
+{
+	cr_assert(is_loss_recorded(true, true));
+	cr_assert_not(is_loss_recorded(false, true));
+}
+
+/* By that note the leader finds a replica that was resumed from a snapshot with its memory. */
+Test(service, the_commit_of_the_last_fsync_is_noted_and_synced)
+{
+	struct world *w = world_of(3);
+	struct client *c = client_new(w, 100);
+	struct volume *v = volume_find(w->nodes[1].svc, FS);
+	uint64_t ino, lsn;
+
+	cr_assert_eq(create_at(c, next(c), "a", &ino), 0);
+	for (int i = 0; i < 100 && !v->rollback.sync_at_ms; i++) {
+		cr_assert_eq(append_at(c, next(c), ino, "x", NULL), 0);
+		cr_assert_eq(fsync_ino(c, ino), 0);
+	}
+	lsn = v->serving->committed;
+	UNTIL(w, v->queues[WAIT_DISKS]);
+	cr_assert_geq(v->rollback.noted.lsn, lsn);
+	UNTIL(w, !v->queues[WAIT_DISKS]);
+	cr_assert_eq(v->rollback.sync_at_ms, 0, "an idle filesystem must not go on syncing");
+	world_free(w);
 }
 
 Test(service, one_that_loses_power_copies_everything)

@@ -351,7 +351,7 @@ static int start_cluster(struct cfsd *d)
 {
 	static const struct cluster_events events = { on_config, on_lease };
 	struct cluster_conf conf = { .state_dir = d->state_dir, .site_quorum = d->site_quorum, .renew_job_lease = d->renew_job_lease,
-				     .measure_disks = disks_measure, .disks = d->disks };
+				     .measure_disks = disks_measure, .state_hang_ms = disks_state_hang_ms, .disks = d->disks };
 	int r = mailbox_new(&d->loop, &d->mailbox);
 
 	if (!r)

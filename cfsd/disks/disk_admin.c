@@ -33,8 +33,9 @@ static int start_threads(struct disks *ds)
 int disk_admin_start(struct disks *ds)
 {
 	LOCK_SCOPE(&ds->lock);
+	const int r = hang_watch_start(&ds->state_watch, ds->table.disks[DISK_OF_STATE].dir);
 
-	return ds->is_managed ? start_threads(ds) : 0;
+	return !r && ds->is_managed ? start_threads(ds) : r;
 }
 
 /* "" gives a free slot. */

@@ -11,7 +11,7 @@
 #include "common/disk/filling.h"
 #include "common/log.h"
 
-enum { HANG_MS = 60000 };
+enum { HANG_MS = 60000, STATE_HANG_MS = 10000 };
 
 /* ---- other nodes ---- */
 
@@ -131,10 +131,12 @@ static json_t *describe(const struct listing *l, uint32_t disk)
 {
 	const struct disk_table *t = &l->ds->table;
 	const struct disk_health *h = &l->ds->health[disk];
+	const bool hangs = disk == DISK_OF_STATE && disks_state_hang_ms(l->ds) >= STATE_HANG_MS;
+	const int error = hangs ? -ETIMEDOUT : h->error;
 	const struct statvfs st = h->error ? (struct statvfs){ 0 } : h->space;
 	const char *state = t->disks[disk].is_retired ? "unused" : "ok";
 	json_t *object = json_pack("{ss ss? sI sI sI sI s[] sn sn}", "dir", t->disks[disk].dir,
-				   "error", h->error ? disk_error_text(h->error) : NULL, "size",
+				   "error", error ? disk_error_text(error) : NULL, "size",
 				   (json_int_t)st.f_blocks * (json_int_t)st.f_frsize, "free",
 				   (json_int_t)st.f_bavail * (json_int_t)st.f_frsize, "inodes",
 				   (json_int_t)st.f_files, "free_inodes", (json_int_t)st.f_favail,
@@ -149,7 +151,7 @@ static json_t *describe(const struct listing *l, uint32_t disk)
 	}
 	if (is_needed && t->disks[disk].is_retired)
 		state = "emptying";
-	else if (h->error)
+	else if (error)
 		state = "failed";
 	json_object_set_new(object, "state", json_string(state));
 	return object;

@@ -23,7 +23,7 @@ static int probe(const struct disk_entry *e, bool writes, struct statvfs *ret_sp
 
 	if (!r && statvfs(e->dir, ret_space) < 0)
 		r = -errno;
-	/* The node cannot go on without its state directory, so that never counts as failed. */
+	/* The state directory fails only with the whole node (cluster/lease/withdrawal.h). */
 	if (!e->label || r == -ENOMEM || r == -EMFILE || r == -ENFILE)
 		return 0;
 	return r || !writes ? r : disk_probe_error(e->dir);

@@ -188,6 +188,13 @@ bool disks_measure(void *disks, uint64_t *ret_used, uint64_t *ret_size, uint64_t
 	return true;
 }
 
+uint64_t disks_state_hang_ms(void *disks)
+{
+	const struct disks *ds = disks;
+
+	return ds ? hang_watch_waited_ms(&ds->state_watch) : 0;
+}
+
 /* ---- opening and discarding a replica ---- */
 
 /* 1: the disk has a directory of FS. 0, or -ENODEV. It gives the lock up meanwhile. */

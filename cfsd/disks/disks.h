@@ -17,6 +17,8 @@ int disks_load(const char *state_dir, struct disks **ret_disks);
 bool disks_are_managed(const struct disks *ds);
 /* The sums over the disks that take replicas. False: only the state directory counts. */
 bool disks_measure(void *disks, uint64_t *ret_used, uint64_t *ret_size, uint64_t *ret_nr);
+/* How long the disk of the state directory has not answered; 0 for NULL. It never blocks. */
+uint64_t disks_state_hang_ms(void *disks);
 
 /*
  * Before a replica is opened; a new one gets its disk. 1: it was reported as lost, so it must not

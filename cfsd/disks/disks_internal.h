@@ -8,6 +8,7 @@
 #include "cfsd/disks/disk_choice.h"
 #include "cfsd/disks/disks.h"
 #include "cfsd/disk/data_changes.h"
+#include "cfsd/disk/hang_watch.h"
 
 struct disk_health {
 	struct statvfs space;
@@ -59,6 +60,7 @@ struct disks {
 	atomic_bool has_cut_off; /* a replica, ever */
 	struct data_changes changes; /* of the replica that moves */
 	uint64_t started_ms;
+	struct hang_watch state_watch;
 
 	pthread_mutex_t lock; /* guards all below */
 	struct disk_table table;

@@ -283,6 +283,7 @@ static struct cluster *make(const struct cluster_conf *conf)
 	cl->site.source = conf->site_quorum;
 	cl->renew_job_lease = conf->renew_job_lease;
 	cl->measure_disks = conf->measure_disks;
+	cl->state_hang_ms = conf->state_hang_ms;
 	cl->disks = conf->disks;
 	cl->config = config_new();
 	cl->applied = config_new();

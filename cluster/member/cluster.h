@@ -28,6 +28,8 @@ struct cluster_conf {
 	void (*renew_job_lease)(uint32_t epoch, uint64_t until_ms);
 	/* May be NULL. On a worker: the space for replicas. False: that of the state directory. */
 	bool (*measure_disks)(void *disks, uint64_t *ret_used, uint64_t *ret_size, uint64_t *ret_nr);
+	/* May be NULL. On the cluster thread: how long the disk of the state directory has not answered. */
+	uint64_t (*state_hang_ms)(void *disks);
 	void *disks;
 };
 

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "cluster/identity/own_address.h"
+#include "cluster/lease/withdrawal.h"
 #include "cluster/member/internal.h"
 #include "common/by_id.h"
 #include "common/cleanup.h"
@@ -271,6 +272,8 @@ void heartbeat_send(struct cluster *cl)
 	struct beat now = { cl, cluster_now_ms(), 0, cl->leaving };
 
 	trust_tick(cl, now.sent_ms);
+	if (cl->is_withdrawn)
+		return;
 	/* Nobody could reach this node, so it must not count as up, nor get a lease. */
 	if (own_address_has_moved(cl->config, &cl->id))
 		return;
@@ -451,8 +454,23 @@ static void lead_tick(struct cluster *cl, uint64_t now)
 	lease_actions_release(&out);
 }
 
+static void check_withdrawal(struct cluster *cl)
+{
+	uint64_t hang_ms = cl->state_hang_ms ? cl->state_hang_ms(cl->disks) : 0;
+
+	if (cl->is_withdrawn == withdrawal_is_due(cl->config, cl->id.id, hang_ms))
+		return;
+	cl->is_withdrawn = !cl->is_withdrawn;
+	if (cl->is_withdrawn)
+		log_error("cluster", "the disk of %s has not answered for %u s, so node %s counts as down until it does: "
+			  "check that disk", cl->state_dir, (unsigned)(hang_ms / 1000), cl->id.name);
+	else
+		log_info("cluster", "node %s takes part in the cluster again", cl->id.name);
+}
+
 void heartbeat_tick(struct cluster *cl, uint64_t now)
 {
+	check_withdrawal(cl);
 	if (cl->is_direct && !uv_is_active((uv_handle_t *)&cl->heartbeat_timer))
 		uv_timer_start(&cl->heartbeat_timer, due, CLUSTER_TICK_MS, cl->times.heartbeat_ms);
 	tell_news(cl, now);

@@ -172,6 +172,7 @@ struct cluster {
 
 	void (*renew_job_lease)(uint32_t epoch, uint64_t until_ms);
 	bool (*measure_disks)(void *disks, uint64_t *ret_used, uint64_t *ret_size, uint64_t *ret_nr);
+	uint64_t (*state_hang_ms)(void *disks);
 	void *disks;
 
 	/* site_quorum_io.c */
@@ -233,7 +234,7 @@ struct cluster {
 	uint64_t poll_ms; /* ask again not before */
 
 	uint64_t vouched_ms; /* the last answer to status_direct; at first the start */
-	bool ends_silently;
+	bool ends_silently, is_withdrawn;
 	bool leaving, goodbye_said, files_gone, transferring;
 	bool vote_goes; /* the leader's: another node shall vote in its place */
 	uint64_t leave_until_ms, transfer_ms;

@@ -45,6 +45,8 @@ static void send_action(struct cluster *cl, struct raft_action *a)
 {
 	struct held_send *h;
 
+	if (cl->is_withdrawn)
+		return;
 	if (!cl->nr_unsynced_votes) {
 		send_now(cl, a->to, a->data, a->len);
 		return;

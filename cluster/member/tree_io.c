@@ -190,7 +190,8 @@ static void describe_self(void *ctx, struct wire_writer *w)
 		.load = wire_blob_of(&load),
 	};
 
-	wire_put_node_report(w, &report);
+	if (!cl->is_withdrawn)
+		wire_put_node_report(w, &report);
 	wire_writer_release(&load);
 }
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cluster/lease/lease.h"
+#include "cluster/lease/withdrawal.h"
 
 enum { NODES = 3, EPOCH = 5, CONFIG = 50 };
 
@@ -535,4 +536,18 @@ Test(lease_choice, the_lead_stays_while_a_voter_is_down_or_the_leader_serves_not
 	nodes[2].up = true;
 	c->fs[0].server = 2;
 	cr_assert_eq(successor_within(30000), 0);
+}
+
+Test(lease_choice, a_node_with_a_hung_disk_withdraws_only_if_the_others_have_a_quorum)
+{
+	begin("123");
+	c->nodes[0].voter = true;
+	cr_assert_not(withdrawal_is_due(c, 1, WITHDRAWAL_AFTER_MS), "it has the only vote");
+	cr_assert(withdrawal_is_due(c, 2, WITHDRAWAL_AFTER_MS));
+	c->nodes[1].voter = c->nodes[2].voter = true;
+	cr_assert_not(withdrawal_is_due(c, 1, WITHDRAWAL_AFTER_MS - 1));
+	cr_assert(withdrawal_is_due(c, 1, WITHDRAWAL_AFTER_MS));
+	c->nodes[0].state = NODE_DOWN;
+	cr_assert(withdrawal_is_due(c, 1, WITHDRAWAL_AFTER_MS));
+	cr_assert_not(withdrawal_is_due(c, 2, WITHDRAWAL_AFTER_MS), "one voter would be left");
 }

@@ -32,6 +32,7 @@
 #include "cfsd/store/reading.h"
 #include "cfsd/tier_service.h"
 #include "cluster/identity/stop_note.h"
+#include "cluster/local/dead_mounts.h"
 #include "cluster/local/job_lease.h"
 #include "cluster/local/pid_max.h"
 #include "common/process/daemon.h"
@@ -47,7 +48,7 @@
 #include "wire/rdma/host.h"
 #include "wire/rpc/rpc_latency.h"
 
-enum { STOP_MS = 5000, STUCK_MS = 30000, PID_MAX_LOOK_MS = 1000 };
+enum { STOP_MS = 5000, STUCK_MS = 30000, PID_MAX_LOOK_MS = 1000, MOUNTS_LOOK_MS = 2000 };
 
 struct program {
 	struct cfsd cfsd; /* first */
@@ -58,7 +59,7 @@ struct program {
 	int lock_fd;
 	const struct config *config_at_stop;
 	uv_signal_t term, intr;
-	uv_timer_t patience, pid_max;
+	uv_timer_t patience, pid_max, mounts;
 	struct proc_service *procs;
 	struct reporter reporter;
 	struct child *migrated, *publisher, *exitwatch;
@@ -235,6 +236,14 @@ static void keep_pid_max(uv_timer_t *t)
 			 "remove the higher setting from sysctl.d(5)", 1u << id->pid_bits);
 }
 
+static void abort_dead_mounts(uv_timer_t *t)
+{
+	(void)t;
+	if (dead_mounts_abort())
+		log_warn("cfsd", "the daemon and the holder of a mount were both killed, so cfsd has ended that mount: "
+			 "unmount it, and mount it again");
+}
+
 static int prepare_rdma(struct program *d)
 {
 	char device[RDMA_DEVICE_NAME_SIZE];
@@ -372,6 +381,8 @@ static int start_processes(struct program *d)
 	uv_timer_init(&d->cfsd.loop, &d->pid_max);
 	d->pid_max.data = &d->cfsd.id;
 	uv_timer_start(&d->pid_max, keep_pid_max, PID_MAX_LOOK_MS, PID_MAX_LOOK_MS);
+	uv_timer_init(&d->cfsd.loop, &d->mounts);
+	uv_timer_start(&d->mounts, abort_dead_mounts, MOUNTS_LOOK_MS, MOUNTS_LOOK_MS);
 	/* It finds the state by the same means as we. */
 	setenv(STATE_DIR_ENV, d->cfsd.state_dir, 1);
 	start_publisher(d);
@@ -439,6 +450,7 @@ static void on_leaving(struct cfsd *cfsd)
 	heap_release(&d->heap);
 	address_watch_release(&d->address);
 	uv_close((uv_handle_t *)&d->pid_max, NULL);
+	uv_close((uv_handle_t *)&d->mounts, NULL);
 	uv_close((uv_handle_t *)&d->term, NULL);
 	uv_close((uv_handle_t *)&d->intr, NULL);
 }

@@ -17,6 +17,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "cluster/local/dead_mounts.h"
 #include "common/clock.h"
 #include "common/escape.h"
 #include "common/proc.h"
@@ -38,11 +39,12 @@ static void pass_on(int number)
 		kill(daemon_pid, number == SIGHUP ? SIGHUP : HELD_END);
 }
 
-static pid_t start(char **argv)
+static pid_t start(char **argv, const struct mount_record *record)
 {
 	pid_t pid = fork();
 
 	if (pid == 0) {
+		mount_record_note_daemon(record);
 		execv(argv[0], argv);
 		_exit(HELD_OVER);
 	}
@@ -50,12 +52,13 @@ static pid_t start(char **argv)
 }
 
 /* False: the mount has failed, and is gone. */
-static bool start_first(char **argv)
+static bool start_first(char **argv, struct mount_record *record)
 {
 	struct startup s;
 	int r = startup_import(&s);
 
-	daemon_pid = r < 0 ? r : start(argv);
+	mount_record_init(record, s.dir);
+	daemon_pid = r < 0 ? r : start(argv, record);
 	return startup_await_daemon(&s, daemon_pid);
 }
 
@@ -103,6 +106,7 @@ int main(int argc, char **argv)
 {
 	struct sigaction act = { .sa_handler = pass_on, .sa_flags = SA_RESTART };
 	static const int numbers[] = { SIGTERM, SIGINT, SIGHUP };
+	__attribute__((cleanup(mount_record_release))) struct mount_record record = { .fd = -1 };
 	int status, quick = 0;
 	pid_t stuck = 0;
 
@@ -111,9 +115,9 @@ int main(int argc, char **argv)
 	escape_stderr();
 	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
 		sigaction(numbers[i], &act, NULL);
-	if (!start_first(argv + 1))
+	if (!start_first(argv + 1, &record))
 		return EXIT_MOUNT;
-	for (;; daemon_pid = start(argv + 1)) {
+	for (;; daemon_pid = start(argv + 1, &record)) {
 		time_t began = now();
 
 		held_signals(SIG_UNBLOCK);

@@ -19,6 +19,7 @@
 
 #include "cluster/config/config_spread.h"
 #include "cluster/local/barrier.h"
+#include "cluster/local/dead_mounts.h"
 #include "cluster/config/junction.h"
 #include "cluster/identity/state_dir.h"
 #include "common/process/daemon.h"
@@ -466,6 +467,8 @@ int main(int argc, char **argv)
 	r = options_parse(&p->options, argc, argv, text, sizeof(text));
 	if (r < 0 || p->options.help || p->options.version)
 		return usage(&p->options, r, text);
+	if (!held && !p->options.fake)
+		dead_mounts_abort();
 	if (p->options.remount)
 		return remount(&p->options) < 0 ? EXIT_MOUNT : 0;
 	if ((!held && find_dir(p, text, sizeof(text))) || load_identity(p, text, sizeof(text)) ||

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "cluster/local/barrier.h"
+#include "cluster/local/dead_mounts.h"
 #include "common/escape.h"
 
 enum { EXIT_USAGE = 1, EXIT_SYSTEM = 2, EXIT_UNMOUNT = 32 };
@@ -61,6 +62,7 @@ int main(int argc, char **argv)
 		fputs("usage: umount DIR, which runs this program: see mount.fuse.cfs(8)\n", stderr);
 		return EXIT_USAGE;
 	}
+	dead_mounts_abort();
 	if (has_option(argv + 2, "-l"))
 		leave_last_user(argv[1]);
 	else if (!has_option(argv + 2, "-f") && !may_unmount(argv[1]))

@@ -153,7 +153,7 @@ static int make_place(const char *path)
 	struct statfs st;
 
 	/* Of a daemon that was killed. */
-	if (statfs(path, &st) < 0 && errno == ENOTCONN)
+	if (statfs(path, &st) < 0 && (errno == ENOTCONN || errno == ECONNABORTED))
 		attach_remove_proc(path);
 	/* One that is left without a mount is as good as new; a mount point cannot be removed. */
 	rmdir(path);

@@ -38,7 +38,7 @@ struct args {
 static bool has_disk(const struct job_settings *settings)
 {
 	for (size_t i = 0; i < settings->nr; i++)
-		if (settings->v[i].option == OPTION_KEY + UNIT_DISK)
+		if (settings->v[i].option == OPTION_KEY + (int)UNIT_DISK)
 			return true;
 	return false;
 }

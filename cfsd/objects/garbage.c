@@ -111,10 +111,10 @@ static void find_in_tiers(struct volume *v, struct collector *c)
 	struct tier_garbage *g = &s->tier_garbage;
 
 	if (g->usage_ms != s->usage.ms)
-		*g = (struct tier_garbage){ s->usage.ms, s->usage.has_garbage[1] ?
+		*g = (struct tier_garbage){ s->usage.ms, s->usage.account.tiers.garbage ?
 								 shortest_grace_s(v) :
 								 UINT64_MAX };
-	if (s->usage.has_garbage[1] && g->grace_s != UINT64_MAX)
+	if (s->usage.account.tiers.garbage && g->grace_s != UINT64_MAX)
 		key_pass_begin(v, &c->pass, META_GARBAGE,
 			       PAUSE_MS + MIN(g->grace_s * 1000 / PASSES_PER_GRACE, DAY_MS));
 	if (c->pass.next.len)
@@ -127,7 +127,7 @@ static void find_on_volumes(struct volume *v, struct collector *c)
 	struct new_garbage *g = &s->new_garbage;
 
 	if (!c->pass.next.len) {
-		if (!s->usage.has_garbage[0] ||
+		if (!s->usage.account.volumes.garbage ||
 		    !key_pass_begin(v, &c->pass, META_GARBAGE, PAUSE_MS))
 			return;
 		if (g->is_complete) {
@@ -215,8 +215,9 @@ void garbage_step(struct volume *v)
 
 bool garbage_is_busy(const struct object_service *s)
 {
-	return s->cuts.next.len || s->usage.has_garbage[0] || s->collectors[1].nr_objects ||
-	       (s->usage.has_garbage[1] && !s->tier_garbage.grace_s);
+	return s->cuts.next.len || s->usage.account.volumes.garbage ||
+	       s->collectors[1].nr_objects ||
+	       (s->usage.account.tiers.garbage && !s->tier_garbage.grace_s);
 }
 
 void garbage_release(struct object_service *s)

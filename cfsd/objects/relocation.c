@@ -27,14 +27,9 @@ static uint64_t unused_s(const struct catalog_entry *entry)
 	return now_s - MIN(now_s, entry->used_s);
 }
 
-bool relocation_is_misplaced(const struct volume *v, uint32_t place)
+static bool is_misplaced(const struct volume *v, uint32_t place)
 {
-	const struct config_fs *fs = job_settings(v),
-			       *volume = config_fs_by_id(v->svc->config, place);
-
-	if (place & PLACE_TIER)
-		return place != (fs->tier | PLACE_TIER);
-	return volume && !space_is_volume_of(volume, fs);
+	return data_must_leave(v->svc->config, job_settings(v), place);
 }
 
 /* ---- one object ---- */
@@ -49,8 +44,7 @@ static void release_job(struct relocation_job *job)
 static void end_job(struct volume *v, struct relocation_job *job, int status)
 {
 	struct relocation *s = &v->serving->objects.relocation;
-	const bool was_read = job->from.place & PLACE_TIER &&
-			      !relocation_is_misplaced(v, job->from.place);
+	const bool was_read = job->from.place & PLACE_TIER && !is_misplaced(v, job->from.place);
 
 	if (status < 0)
 		s->retry_at_ms = volume_now_ms(v) + JOB_RETRY_MS;
@@ -109,7 +103,7 @@ static void finish_put(struct volume *v, struct relocation_job *job)
 	struct catalog_entry entry;
 	int r = job->put.status;
 
-	if (!r && is_current(v, &job->from, &entry) && !relocation_is_misplaced(v, job->to.place)) {
+	if (!r && is_current(v, &job->from, &entry) && !is_misplaced(v, job->to.place)) {
 		entry.object = job->to;
 		r = catalog_remove(&e.keys, &job->from);
 		r = job_commit(v, &e, r < 0 ? r : catalog_add(&e.keys, &entry));
@@ -203,7 +197,7 @@ static void scan_objects(struct volume *v)
 		if (catalog_decode(scan.at.val, scan.at.vlen, &entry) < 0)
 			continue;
 		is_cold = tier && !tier->is_read_only && unused_s(&entry) > cold_after_s(v);
-		if (relocation_is_misplaced(v, entry.object.place) ||
+		if (is_misplaced(v, entry.object.place) ||
 		    (is_cold && !(entry.object.place & PLACE_TIER)))
 			begin_job(v, &entry.object, is_cold);
 	}
@@ -213,11 +207,10 @@ void relocation_step(struct volume *v)
 {
 	struct object_service *service = &v->serving->objects;
 	struct relocation *s = &service->relocation;
-	const bool is_wanted = service->is_spreading &&
-			       (service->usage.has_misplaced || job_settings(v)->tier);
-	const uint64_t pause_ms = service->usage.has_misplaced ?
-					  JOB_RETRY_MS :
-					  MIN(cold_after_s(v) * 1000 / 4, DAY_MS);
+	const bool has_misplaced = data_account_leaving(&service->usage.account);
+	const bool is_wanted = service->is_spreading && (has_misplaced || job_settings(v)->tier);
+	const uint64_t pause_ms = has_misplaced ? JOB_RETRY_MS :
+						  MIN(cold_after_s(v) * 1000 / 4, DAY_MS);
 
 	for (struct relocation_job *job = s->jobs; job < s->jobs + RELOCATION_JOBS; job++) {
 		if (job->state == JOB_READING)
@@ -241,7 +234,7 @@ bool relocation_is_busy(const struct object_service *s)
 	for (size_t i = 0; i < RELOCATION_JOBS; i++)
 		if (s->relocation.jobs[i].state != JOB_FREE)
 			return true;
-	return s->relocation.pass.next.len || (s->is_spreading && s->usage.has_misplaced);
+	return s->relocation.pass.next.len;
 }
 
 void relocation_release(struct object_service *s)

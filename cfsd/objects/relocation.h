@@ -8,8 +8,6 @@
 
 #include "cfsd/volume/volume.h"
 
-/* Must the objects at PLACE leave, however they are used? */
-bool relocation_is_misplaced(const struct volume *v, uint32_t place);
 void relocation_step(struct volume *v);
 bool relocation_is_busy(const struct object_service *s);
 void relocation_release(struct object_service *s);

@@ -111,9 +111,6 @@ static int read_usage(struct volume *v, struct wire_writer *usages)
 	s->usage.lsn = lsn;
 	s->usage.version = v->svc->config->version;
 	r = data_account_fill(a, v->svc->config, job_settings(v), wire_blob_of(usages));
-	s->usage.has_misplaced = data_account_leaving(a);
-	s->usage.has_garbage[0] = a->volumes.garbage;
-	s->usage.has_garbage[1] = a->tiers.garbage;
 	for (size_t i = 0; i < a->nr_places; i++)
 		if (a->places[i].kind == DATA_DESTROYED && a->places[i].sum.bytes)
 			report_destroyed_place(v, &a->places[i]);

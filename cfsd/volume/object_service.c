@@ -52,7 +52,7 @@ void object_service_note_garbage(struct object_service *s, const struct batch *m
 	struct catalog_entry entry;
 	struct batch_item it;
 
-	g->is_complete &= s->usage.has_garbage[1];
+	g->is_complete &= s->usage.account.tiers.garbage > 0;
 	for (size_t at = 0; g->is_complete && batch_next(meta->buf, meta->len, &at, &it) > 0;)
 		if (*(const char *)it.key == META_GARBAGE && it.val &&
 		    !catalog_decode(it.val, it.vlen, &entry) && !(entry.object.place & PLACE_TIER))

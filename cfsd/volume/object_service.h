@@ -87,7 +87,6 @@ struct object_service {
 		uint64_t ms, lsn, version, changed_ms;
 		uint64_t garbage_ms; /* when the data volumes last had garbage */
 		struct data_account account;
-		bool has_misplaced, has_garbage[2]; /* on volumes, in tiers */
 	} usage;
 
 	struct chunk_mover {
@@ -112,8 +111,8 @@ struct object_service {
 
 	struct key_pass cuts;
 	uint64_t cuts_lsn;
-	struct collector
-		collectors[2]; /* as `has_garbage`, so that a tier's outage holds up no volume */
+	/* For data volumes and for tiers, so that a tier's outage holds up no volume. */
+	struct collector collectors[2];
 	/* New garbage on data volumes. A pass would also read all that waits in the tiers. */
 	struct new_garbage {
 		struct wire_object *objects;

@@ -12,6 +12,7 @@
 #include "fs/inode/inode.h"
 #include "fs/objects/catalog.h"
 #include "fs/objects/map.h"
+#include "fs/objects/missing.h"
 
 struct sought_id {
 	uint64_t writer, number;
@@ -150,6 +151,21 @@ static int confirm_missing(struct loss_search *ls, const struct view_scan *s)
 	return 0;
 }
 
+/* A listing also has the objects that a read has found damaged. */
+static int add_known_missing(struct loss_search *ls)
+{
+	struct missing_objects known;
+	const int r = missing_load(ls->lf->view, &known);
+
+	for (size_t i = 0; !r && i < known.nr; i++) {
+		struct sought_object *sought = find_object(ls, &known.listed[i]);
+
+		if (sought)
+			sought->is_missing = true;
+	}
+	return r;
+}
+
 static int find_missing_objects(struct loss_search *ls)
 {
 	int r = scan(ls, META_OBJECT, note_object);
@@ -265,7 +281,7 @@ static int tell_name(struct loss_search *ls, const struct view_scan *s)
 int lost_files_find(struct lost_files *lf)
 {
 	struct loss_search ls = { lf };
-	int r = find_missing_objects(&ls);
+	int r = find_missing_objects(&ls) ?: add_known_missing(&ls);
 
 	if (!r)
 		r = scan(&ls, META_MAP_CUT, note_cuts) ?: scan(&ls, META_MAP_ROW, check_row);

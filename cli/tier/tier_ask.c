@@ -5,7 +5,7 @@
 
 #include "cli/lib/bar.h"
 #include "cli/lib/reach.h"
-#include "cli/lib/spread_stats.h"
+#include "cli/lib/data_report.h"
 #include "cli/tier/tier.h"
 #include "common/escape.h"
 #include "fs/objects/object.h"
@@ -158,50 +158,31 @@ bool tier_list_objects(const struct cli_node *n, const struct config_tier *t, co
 
 /* ---- usage ---- */
 
-struct counting {
-	const struct config *config;
-	uint64_t version;
-	struct tier_usage *usages;
-	bool is_counted[CONFIG_FS_MAX];
-};
-
-static void count(void *ctx, const struct config_fs *fs, const struct msg_spread_stat_rep *rep)
-{
-	struct wire_reader r = wire_reader_of(&rep->places);
-	struct counting *k = ctx;
-	struct wire_place_usage place;
-
-	while (r.p != r.end) {
-		const struct config_tier *t;
-		struct tier_usage *u;
-
-		if (wire_get_place_usage(&r, &place) < 0)
-			return;
-		t = config_tier_by_id(k->config, place.place & ~PLACE_TIER);
-		if (!t || !(place.place & PLACE_TIER))
-			continue;
-		u = &k->usages[t - k->config->tiers];
-		u->bytes += place.bytes;
-		u->garbage += place.garbage;
-		if (place.bytes && rep->error) {
-			u->failing = fs;
-			u->error = (int)rep->error;
-		}
-	}
-	k->is_counted[fs - k->config->fs] = rep->version >= k->version;
-}
-
 void tier_ask_usages(const struct cli_node *n, uint64_t version,
 		     struct tier_usage ret_usages[CONFIG_TIERS_MAX])
 {
 	const struct config *c = n->config;
-	struct counting k = { c, version, ret_usages };
+	DATA_REPORTS(data);
 
 	memset(ret_usages, 0, CONFIG_TIERS_MAX * sizeof(*ret_usages));
-	if (c->nr_tiers)
-		spread_stats_ask(n, c, NULL, TIER_ASK_MS, count, &k);
-	for (size_t fs = 0; fs < c->nr_fs; fs++)
-		for (size_t i = 0; i < c->nr_tiers; i++)
-			if (config_fs_takes_tier(&c->fs[fs]) && !k.is_counted[fs])
-				ret_usages[i].unknown = &c->fs[fs];
+	if (c->nr_tiers && data_reports_ask(n, c, NULL, &data) < 0)
+		abort();
+	for (size_t fs = 0; fs < data.nr; fs++) {
+		const struct data_report *d = &data.v[fs];
+
+		for (size_t i = 0; config_fs_takes_tier(&c->fs[fs]) && i < c->nr_tiers; i++) {
+			const struct data_sum sum = data_account_at(&d->account,
+								    c->tiers[i].id | PLACE_TIER);
+			struct tier_usage *u = &ret_usages[i];
+
+			u->bytes += sum.bytes;
+			u->garbage += sum.garbage;
+			if (d->err || d->version < version)
+				u->unknown = &c->fs[fs];
+			if (sum.bytes && d->move_error) {
+				u->failing = &c->fs[fs];
+				u->error = d->move_error;
+			}
+		}
+	}
 }

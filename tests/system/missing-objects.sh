@@ -48,6 +48,7 @@ s3_file "$object" -o /dev/null -T /tmp/s3/cert
 must_fail "Input/output error" on node3 dd if=/cluster/file of=/dev/null bs=1M iflag=direct
 eventually 30 "the part is missing" status_says "root lacks"
 cfs fs acknowledge-loss root
+must_be "the lost files" "$(cfs fs lost-files root)" file
 must_fail MISSING cfs scrub root
 s3_file "$object" -o /dev/null -T /tmp/object
 cfs scrub root

@@ -114,7 +114,7 @@ static int set_rate(struct cli_node *n, const struct fs_args *a, uint32_t id, ui
 static bool parse_tier(const char *text, uint64_t *ret_unused)
 {
 	*ret_unused = 0;
-	return *text;
+	return *text && !strchr(text, ' ');
 }
 
 static bool parse_cold_after(const char *text, uint64_t *ret_s)

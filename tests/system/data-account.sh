@@ -25,7 +25,7 @@ must_fail "snapshots: kept; held: 1" cfs fs destroy home
 must_be "the old file" "$(on node2 cat /cluster/home/.snapshots/kept/t)" thesis
 
 step "a refused command changes nothing"
-cfs fs set home spread=off
+cfs fs set home tier=none spread=off
 must_fail "no tier" cfs fs set home copies=1 rate=5M tier=typo
 must_fail "needs a tier" cfs fs set home spread=on cold-after=1d
 must_fail "exists already" cfs fs create home --at /cluster/other --spread on

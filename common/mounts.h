@@ -12,6 +12,8 @@
 /* The processes have a type of their own, so that `umount -a -t` does not take them alone. They are known by the source: older mounts have no such type. */
 #define MOUNTS_PROC_TYPE "fuse.cfs-proc"
 #define MOUNTS_PROC_SOURCE "cfs-proc"
+/* The source of every mount with the option snapshot. */
+#define MOUNTS_SNAPSHOT_SOURCE "cfs-snapshot"
 
 struct mounts_entry {
 	int id, parent;

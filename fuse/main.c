@@ -25,6 +25,7 @@
 #include "common/process/daemon.h"
 #include "common/escape.h"
 #include "common/log.h"
+#include "common/mounts.h"
 #include "fuse/kernel/attach.h"
 #include "fuse/request/await.h"
 #include "fuse/kernel/blkdev.h"
@@ -480,6 +481,8 @@ int main(int argc, char **argv)
 	}
 	if (p->options.fake)
 		return 0;
+	if (*p->options.snapshot)
+		p->options.source = MOUNTS_SNAPSHOT_SOURCE;
 	r = held ? run_daemon(p, held) : start(p, argc, argv);
 	tls_identity_free(p->tls);
 	config_unref(p->config);

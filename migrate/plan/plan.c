@@ -304,7 +304,7 @@ static int check_process(struct checker *c, const struct tree_proc *p, bool is_r
 	check_threads(c, p->pid);
 	check_cgroup(c, p->pid);
 	check_namespaces(c, p->pid);
-	r = held_maps(p->pid, check_map, c);
+	r = plan_snapshots_check(&c->mounts, p->pid, c->reasons) ?: held_maps(p->pid, check_map, c);
 	return r ? r : held_fds(p->pid, check_fd, c);
 }
 

@@ -109,6 +109,8 @@ void plan_anon_name(const char *link, char *ret_name, size_t size);
 int plan_mounts_read(struct mounts *m, pid_t pid);
 /* Adds a reason when the file was not opened through one of them. */
 void plan_mounts_check(const struct mounts *m, const struct held *fd, struct reasons *reasons);
+/* Adds a reason if PID uses the mount of a snapshot. 0 or -errno. */
+int plan_snapshots_check(const struct mounts *m, pid_t pid, struct reasons *reasons);
 
 /*
  * What others may use, too: objects of the kernel that the tree holds on to, and how a process that stays would share them.

@@ -35,6 +35,12 @@ for change in 'touch new' 'mkdir new' 'chmod 700 .' 'mv dir other' 'setfattr -n 
 	must_fail "Read-only" run "cd /tmp/view; $change"
 done
 
+step "a process that uses the mount cannot move"
+for use in 'cd /tmp/view/dir' 'exec 3</tmp/view/dir/2'; do
+	reasons=$(run "$use; cat /cluster/proc/\$\$/cantmove; true")
+	[[ $reasons == *"/tmp/view is a mounted snapshot"* ]] || fail "after $use: $reasons"
+done
+
 step "the undo log of a paired job passes over that mount"
 parent=$(on node1 sh -c 'setsid unshare --pid --fork sleep 1000 >/dev/null 2>&1 & echo $!')
 eventually 30 "the job starts" on node1 pgrep -P "$parent"

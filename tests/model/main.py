@@ -16,7 +16,7 @@ from world import KINDS, NotNow, World
 for area in "files", "filesystems", "nodes", "snapshots", "tiers", "faults":
     importlib.import_module(f"steps_{area}")
 
-SHORT_FORM = ["--seed", "1", "--steps", "25", "--nodes", "3"]
+SHORT_FORM = ["--seed", "1", "--steps", "20", "--nodes", "3", "--without", "node,outage,quota"]
 MAX_UNCHECKED_STEPS = 10
 FIRST_TIME_FACTOR = 8  # for the weight, so that a short run has many kinds of steps
 

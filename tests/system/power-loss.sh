@@ -112,6 +112,8 @@ print("goes on")'; }
 	heard ready
 	write_synced node2 /cluster/synced 'all of it'
 	on node2 sh -c 'mkdir /cluster/d && for i in 1 2 3; do echo $i >/cluster/d/$i; done; sync /cluster/d/*'
+	# A second after the last fsync the primary syncs all replicas once more.
+	sleep 4
 	on node2 sh -c 'echo two >/cluster/two'
 	on node2 sync -f /var/lib/cfs
 	on node2 sh -c 'echo three >/cluster/three'

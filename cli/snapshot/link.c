@@ -11,11 +11,14 @@
 
 #include "cli/lib/ask.h"
 #include "cli/lib/bar.h"
+#include "cli/lib/data_report.h"
+#include "cli/status/tiers.h"
 #include "cluster/config/config_spread.h"
 #include "common/escape.h"
 #include "wire/errors.h"
 
 enum { CONNECT_MS = 1000, ASK_MS = 1000, LOOK_MS = 2000, PAUSE_MS = 50, PATIENCE_MS = 60000 };
+enum { LOOKS_PER_CHECK = 3 };
 
 /* ---- the connection ---- */
 
@@ -95,10 +98,33 @@ static void on_late(uv_timer_t *timer)
 	((struct pending *)timer->data)->is_late = true;
 }
 
+/* Reads wait through an outage of a data volume or a tier. False: there is none. */
+static bool tell_outage(const struct link *l)
+{
+	const struct config *c = l->node->config;
+	const struct config_fs *fs = config_fs_by_id(c, l->fs);
+	json_auto_t *tier_problems = NULL;
+	DATA_REPORT(data);
+
+	if (!fs || data_report_ask(l->node, fs, &data) < 0)
+		return false;
+	if (data.account.tiers.bytes)
+		tier_problems = tiers_ask_problems(l->node, c, NULL);
+	if (!data.account.unserved && !json_object_size(tier_problems))
+		return false;
+	bar_clear();
+	print_error("cfs snapshot: filesystem %s: waiting for %s%s: see cfs status\n", l->name,
+		    data.account.unserved ? "a data volume that is not served" : "its tier",
+		    l->table.mode == SNAPSHOT_RESTORING ? ", and read-only meanwhile" : "");
+	return true;
+}
+
 /* A dead machine closes no connection, so a long wait asks who serves by now. */
 static void await_reply(struct link *l, struct pending *p)
 {
 	const uint32_t node = rpc_conn_peer(l->conn)->node_id;
+	unsigned nr_looks = 0;
+	bool has_told = false;
 
 	l->timer.data = p;
 	uv_timer_start(&l->timer, on_late, LOOK_MS, LOOK_MS);
@@ -109,6 +135,8 @@ static void await_reply(struct link *l, struct pending *p)
 		p->is_late = false;
 		if (!cli_refresh(l->node, ASK_MS) && (!primary_of(l) || primary_of(l)->id != node))
 			disconnect(l);
+		else if (!has_told && ++nr_looks % LOOKS_PER_CHECK == 0)
+			has_told = tell_outage(l);
 	}
 	uv_timer_stop(&l->timer);
 }

@@ -22,6 +22,11 @@ cfs fs set root cold-after=1d
 folder=$(cfs tier show cold --json | python3 -c 'import json, sys; print(json.load(sys.stdin)["url"].split("/", 3)[3])')
 object=$(s3_keys_in "$folder" | grep /00000001- | tail -n 1)
 s3_file "$object" -o /tmp/object
+# The primary has the objects in its cache.
+lab kill node1
+lab start node1
+await_health
+cfs fs move root node1
 await_health
 cfs scrub
 
@@ -29,6 +34,9 @@ step "an outage makes the scrub incomplete, and loses nothing"
 s3_traffic reject with tcp reset
 must_fail "NOT FULLY CHECKED" cfs scrub root
 must_be "what is missing" "$(field root 'f["data"]["missing"]')" 0
+cfs snapshot create root sent
+must_say "waiting for its tier" on node1 sh -c 'timeout 30 cfs snapshot send root sent >/dev/null'
+cfs snapshot remove root sent
 s3_traffic accept
 await_health
 

@@ -165,6 +165,14 @@ static void finish(struct volume *v, struct scrub *sc)
 
 /* ---- asking the replicas ---- */
 
+/* A replica that is being built, or has just gone, while the filesystem has all that it should. */
+static bool is_surplus(const struct volume *v, uint32_t node)
+{
+	const struct config_fs *fs = repl_config(v->repl);
+
+	return fs->copies && fs->nr_in_sync >= fs->copies && !config_fs_in_sync(fs, node);
+}
+
 /* NULL: the step that ID names is over. */
 static struct scrub_step *step_of(struct volume *v, uint64_t id)
 {
@@ -390,7 +398,7 @@ static void note_files(struct volume *v, uint64_t step_id, uint32_t node, int st
 		step->most_bytes = MAX(step->most_bytes, MIN(place->bytes, UINT32_MAX));
 	} else if (status == -EIO || status == -EBADMSG) {
 		sc->state.running.read_errors++;
-	} else {
+	} else if (!is_surplus(v, node)) {
 		sc->state.running.incomplete_steps++;
 	}
 	if (status < 0 || ldb_scrub_is_done(place))
@@ -612,6 +620,21 @@ static void compare_blocks(struct volume *v, struct scrub *sc, bool is_complete)
 		leave_range(v, sc, &f);
 }
 
+static bool lacks_needed_answer(const struct volume *v, const struct scrub_step *step)
+{
+	const struct config_fs *fs = repl_config(v->repl);
+
+	for (const uint32_t *id = fs->members; id < fs->members + fs->nr_members; id++) {
+		size_t i = 0;
+
+		while (i < step->nr_answers && step->answers[i].node != *id)
+			i++;
+		if (i == step->nr_answers && !is_surplus(v, *id))
+			return true;
+	}
+	return false;
+}
+
 static void end_step(struct volume *v, struct scrub *sc)
 {
 	bool is_complete = keep_valid_answers(v, sc->step);
@@ -619,7 +642,7 @@ static void end_step(struct volume *v, struct scrub *sc)
 	if (sc->nr_files)
 		count_bytes(v, sc, sc->step->most_bytes);
 	else
-		sc->state.running.incomplete_steps += !is_complete;
+		sc->state.running.incomplete_steps += lacks_needed_answer(v, sc->step);
 	if (sc->step->range.ino)
 		compare_blocks(v, sc, is_complete);
 	free(sc->step);

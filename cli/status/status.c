@@ -14,9 +14,10 @@
 #include "cli/status/transports.h"
 #include "cluster/config/tree_shape.h"
 #include "common/cleanup.h"
+#include "common/clock.h"
 #include "common/escape.h"
 
-enum { CONFIG_MS = 4000, USAGES_MS = 1000 };
+enum { CONFIG_MS = 4000, USAGES_MS = 1000, HANDOVER_MS = 3000, HANDOVER_PAUSE_MS = 150 };
 
 /* Why a question to the node's file service would be in vain; 0: it is worth asking. */
 static int known_obstacle(const struct status *s, uint32_t self, size_t node)
@@ -163,7 +164,7 @@ static int fill(const char *verb, const struct cli_node *n, enum status_scope sc
 	return r;
 }
 
-struct status *status_ask(const char *verb, const struct cli_node *n, enum status_scope scope)
+static struct status *ask_once(const char *verb, const struct cli_node *n, enum status_scope scope)
 {
 	_cleanup_status_ struct status *s = calloc(1, sizeof(*s));
 
@@ -175,6 +176,40 @@ struct status *status_ask(const char *verb, const struct cli_node *n, enum statu
 		return NULL;
 	status_judge(s);
 	return TAKE_PTR(s);
+}
+
+/* Did a primary refuse a question because it has another epoch, or is about to serve? */
+static bool has_met_handover(const struct status *s)
+{
+	bool was_refused = false;
+	const json_t *problem;
+	size_t i;
+
+	json_array_foreach(s->problems, i, problem)
+		if (!field_is(problem, "kind", "no_answer") &&
+		    !field_is(problem, "kind", "not_served"))
+			return false;
+	for (i = 0; s->verdict != STATUS_HEALTHY && i < s->data.nr; i++) {
+		const int err = s->integrity[i].err ?: s->data.v[i].err;
+
+		was_refused |= err == -EREMCHG || err == -EAGAIN ||
+			       (!err && !status_fs_is_served(s, i));
+	}
+	return was_refused;
+}
+
+/* The leader hands data volumes over whenever it evens them out, and that is no problem. */
+struct status *status_ask(const char *verb, const struct cli_node *n, enum status_scope scope)
+{
+	struct status *s = ask_once(verb, n, scope);
+	const uint64_t until_ms = monotonic_ms() + HANDOVER_MS;
+
+	while (s && has_met_handover(s) && monotonic_ms() < until_ms) {
+		status_free_p(&s);
+		uv_sleep(HANDOVER_PAUSE_MS);
+		s = ask_once(verb, n, scope);
+	}
+	return s;
 }
 
 void status_ask_usages(struct status *s, const struct cli_node *n)

@@ -57,12 +57,21 @@ cfs fs copies remove two "$(field two 'f["in_sync"][0]')"
 must_be "what is left to move" "$(field two 'f["data"]["to_move"]')" 0
 cfs fs destroy --force two
 
+step "a replica that is only being relocated leaves the scrub complete"
+cfs fs create moving --at /cluster/moving --on node1,node2
+on node1 dd if=/dev/urandom of=/cluster/moving/file bs=1M count=40 conv=fsync status=none
+cfs fs set moving rate=1M copies=2
+cfs fs move moving node3 --no-wait
+eventually 30 "the third replica is begun" holds moving 'len(f["members"]) == 3'
+cfs scrub moving
+cfs fs destroy --force moving
+
 step "lost parts count until no file or snapshot needs them"
 cfs fs create one --at /cluster/one --on node1
 cfs fs set one spread=on spread-after=1s
 fill one
 await_health
-cfs scrub one
+eventually 60 "the scrub is clean" cfs scrub one
 cfs snapshot create one old
 for volume in $(says node1 '*[v["name"] for v in s["data_volumes"] if len(v["members"]) == 1]'); do
 	[[ $(cfs fs destroy "$volume" 2>&1) != *"of filesystem one"* ]] || break

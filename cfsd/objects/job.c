@@ -74,6 +74,14 @@ void job_count(struct volume *v, uint64_t bytes)
 				 job_settings(v)->rate ?: PACE_DEFAULT_RATE);
 }
 
+int job_no_volume_error(const struct volume *v)
+{
+	uint64_t total, left;
+
+	object_client_capacity(v->svc->objects, job_settings(v), &total, &left);
+	return left < total / 16 ? -ENOSPC : -EHOSTUNREACH;
+}
+
 bool job_is_stuck(const struct object_service *s)
 {
 	return s->error && s->last_failed_ms >= s->first_failed_ms + STUCK_MS;

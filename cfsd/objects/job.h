@@ -23,6 +23,8 @@ bool job_is_allowed(const struct volume *v);
 void job_count(struct volume *v, uint64_t bytes);
 /* Keeps the result for the status, and logs an error now and then. WHAT follows "cannot". */
 void job_report(struct volume *v, const char *what, int status);
+/* Why no data volume takes an object: -ENOSPC, or -EHOSTUNREACH if nodes are missing. */
+int job_no_volume_error(const struct volume *v);
 /* Have all jobs failed for a while? */
 bool job_is_stuck(const struct object_service *s);
 /* True once a minute. */

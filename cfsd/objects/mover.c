@@ -227,8 +227,7 @@ static bool take_chunk(struct volume *v, struct mover_job *job)
 	m->retry_at_ms = now + JOB_RETRY_MS / 4;
 	object_client_capacity(v->svc->objects, job_settings(v), &total, &left);
 	if (total)
-		job_report(v, "move data to a data volume",
-			   left < total / 16 ? -ENOSPC : -EHOSTUNREACH);
+		job_report(v, "move data to a data volume", job_no_volume_error(v));
 	return false;
 }
 

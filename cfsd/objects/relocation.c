@@ -49,7 +49,8 @@ static void end_job(struct volume *v, struct relocation_job *job, int status)
 	if (status < 0)
 		s->retry_at_ms = volume_now_ms(v) + JOB_RETRY_MS;
 	/* No scan would find it again. */
-	if (was_read && (status == -ENOSPC || job->put.status) && s->nr_used < WAITING_MAX)
+	if (was_read && (status == -ENOSPC || status == -EHOSTUNREACH || job->put.status) &&
+	    s->nr_used < WAITING_MAX)
 		(void)ARRAY_ADD(s->used, s->nr_used, job->from);
 	job_report(v,
 		   job->is_to_tier ? "move an object to its tier" :
@@ -90,7 +91,7 @@ static void begin_put(struct volume *v, struct relocation_job *job)
 			object_client_choose(v->svc->objects,
 					     &(struct space_wish){ .fs = fs, .size = whole.len });
 	if (r < 0 || !job->to.place) {
-		end_job(v, job, r ?: -ENOSPC);
+		end_job(v, job, r ?: job_no_volume_error(v));
 		return;
 	}
 	job->state = JOB_PUTTING;

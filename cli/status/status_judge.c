@@ -165,7 +165,7 @@ static const char *stuck_move_remedy(int error)
 	if (error == ENOSPC)
 		return "delete files or add a disk";
 	return error == EIO || error == ENOENT ? "run cfs scrub and cfs fs lost-files" :
-						 "check the data volumes and tiers";
+						 "check the nodes, data volumes and tiers";
 }
 
 /* A data volume that lacks some of its own replicas has a report of its own. */

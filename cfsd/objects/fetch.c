@@ -103,6 +103,16 @@ void fetch_store_missing(struct volume *v)
 		commit_txn(v, missing_put(&all, &v->txn.meta));
 }
 
+/* An acknowledged loss must not come back with each read. */
+static bool was_reported(const struct volume *v, const struct wire_object *o)
+{
+	struct missing_objects known;
+
+	return data_place_is_destroyed(v->svc->config, o->place) ||
+	       (!missing_load(store_view(v->store), &known) &&
+		(known.unlisted_bytes || missing_has(&known, o)));
+}
+
 /* A data volume reports its own damage, and may yet repair it. A newer primary may have deleted O.
  */
 bool fetch_check_loss(struct volume *v, const struct wire_object *o, int status)
@@ -123,7 +133,7 @@ bool fetch_check_loss(struct volume *v, const struct wire_object *o, int status)
 		  "'cfs fs lost-files' names",
 		  v->name, object_name(v->fs, o).text, status == -EIO ? "damaged" : "missing",
 		  is_tier ? "tier" : "data volume", o->place & ~PLACE_TIER);
-	if (!data_loss_is_open(v))
+	if (!data_loss_is_open(v) && !was_reported(v, o))
 		data_loss_note(v, LOSS_BLOCKS);
 	return true;
 }

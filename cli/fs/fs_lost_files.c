@@ -9,6 +9,7 @@
 #include "cli/recovery/lost_files.h"
 #include "cli/recovery/remote_keys.h"
 #include "cli/tier/tier.h"
+#include "cluster/config/config_spread.h"
 #include "common/escape.h"
 #include "fs/inode/inode.h"
 
@@ -23,9 +24,9 @@ static const struct fs_view *open_volume(void *ctx, uint32_t id)
 		return NULL;
 	if (!view_get(&volume->view, KEY_INODE(INODE_ROOT), &root))
 		return &volume->view;
-	print_error("cfs fs: data volume %" PRIu32
+	print_error("cfs fs: data volume " CONFIG_ALL_VOLUMES "-%" PRIu32
 		    " is not served, so its files are listed too: see cfs status\n",
-		    id);
+		    id - CONFIG_VOLUME_BASE);
 	return NULL;
 }
 
@@ -60,6 +61,9 @@ int fs_lost_files(struct cli_node *n, const struct fs_args *a)
 		print_error("cfs fs: the list is incomplete, because a server %s: see cfs status\n",
 			    integrity_err_text(r));
 	else if (lf.nr_nameless)
-		print_error("cfs fs: snapshots or removed files lack parts\n");
+		print_error("cfs fs: snapshots or removed files lack parts. To name them, run in "
+			    "the top directory of %s: find .snapshots -type f -size +1M -exec cat "
+			    "{} + >/dev/null\n",
+			    a->words[0]);
 	return r < 0 || lf.nr_named || lf.nr_nameless;
 }

@@ -79,6 +79,7 @@ done
 must_say "$volume holds .* of filesystem one" cfs fs destroy --force "$volume"
 eventually 30 "the loss is reported" status_says "one has a loss"
 must_say "one still lacks" cfs fs acknowledge-loss one
+must_fail "Input/output error" on node2 dd if=/cluster/one/file of=/dev/null bs=1M iflag=direct
 must_say "filesystem one lacks" cfs status --check
 must_fail "/cluster/one/file" cfs scrub one
 on node1 sh -ec 'rm /cluster/one/file; cfs sync'

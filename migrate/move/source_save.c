@@ -130,24 +130,42 @@ static void take_error(struct source *s)
 /* ---- [worker] before anything is stopped ---- */
 
 /*
+ * /proc shows a process that is ending as root's. While the tree runs, the second check will decide. In that one a zombie counts only if
+ * CRIU has not seized it: otherwise it died during the dump, and the images may have its memory.
+ */
+static bool has_no_memory(pid_t pid, uint32_t uid, bool is_stopped)
+{
+	struct proc_status status;
+	struct rights rights;
+	char link[2];
+
+	if (!is_stopped)
+		return readlink(PROC_PATH("%d/exe", pid), link, sizeof(link)) < 0;
+	return tree_has_ended(pid) && !proc_status_read(pid, &status) && !status.tracer && !rights_of_plain(pid, uid, &rights);
+}
+
+/*
  * The images have all of its memory. Who may not look into that, as by ptrace(2), may not have them. It may begin a set-uid program at any
  * time, so this is asked again when it stands still, before he has anything of it.
  */
-static bool is_open_to(const struct tree *tree, uint32_t uid)
+static bool is_open_to(const struct tree *tree, uint32_t uid, bool is_stopped)
 {
 	struct rights rights;
 	struct stat st;
 
 	for (size_t i = 0; i < tree->nr && uid; i++) {
-		if (stat(PROC_PATH("%d/status", tree->procs[i].pid), &st) || st.st_uid != uid /* not dumpable: root's */ || rights_of_plain(tree->procs[i].pid, uid, &rights))
+		const pid_t pid = tree->procs[i].pid;
+
+		if ((stat(PROC_PATH("%d/status", pid), &st) || st.st_uid != uid /* not dumpable: root's */ || rights_of_plain(pid, uid, &rights)) &&
+		    !has_no_memory(pid, uid, is_stopped))
 			return false;
 	}
 	return true;
 }
 
-static bool refuse_foreign(struct source *s)
+static bool refuse_foreign(struct source *s, bool is_stopped)
 {
-	bool is_open = is_open_to(&s->tree, s->p.uid);
+	bool is_open = is_open_to(&s->tree, s->p.uid, is_stopped);
 
 	if (!is_open)
 		refuse(s->save, -EPERM, "only root may save a process that has more privileges than its user");
@@ -191,7 +209,7 @@ static void make_directory(uv_work_t *w)
 	struct stat st;
 	int r = 0;
 
-	if (refuse_foreign(s))
+	if (refuse_foreign(s, false))
 		return;
 	if (s->p.uid)
 		r = rights_of_plain(s->p.root, s->p.uid, &owner);
@@ -415,7 +433,7 @@ static void copy_files(uv_work_t *w)
 	struct source *s = w->data;
 	struct source_save *sv = s->save;
 
-	if (refuse_foreign(s))
+	if (refuse_foreign(s, true))
 		return;
 	for (size_t i = 0; i < s->tree.nr && !sv->error; i++)
 		if (held_fds(s->tree.procs[i].pid, copy_written, sv) == 0)

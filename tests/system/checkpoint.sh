@@ -238,3 +238,13 @@ on node1 sh -c "kill $pid; rm /tmp/open /tmp/closed /tmp/huge; touch /cluster/w/
 on node2 cfs restart /cluster/saved/large
 eventually 30 "it has read its files" on node2 test -s /cluster/w/large.size
 must_be "their size" "$(on node2 cat /cluster/w/large.size)" $((140 << 20))
+
+step "a user may save a tree with a zombie, but none with a process that is not dumpable"
+save_own() # NAME COMMAND
+{
+	as_user node1 "$2 </dev/null >/dev/null 2>&1 & trap 'kill \$!' EXIT
+		until [ -e $1.ready ]; do sleep 0.1; done; sleep 0.5; cfs checkpoint \$! $1"
+}
+save_own zombie "python3 -c 'import os, time; os.fork() or os._exit(0); os.mkdir(\"zombie.ready\"); time.sleep(300)'"
+must_fail "more privileges" save_own closed \
+	"python3 -c 'import ctypes, os, time; ctypes.CDLL(None).prctl(4, 0, 0, 0, 0); os.mkdir(\"closed.ready\"); time.sleep(300)'"

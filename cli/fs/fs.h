@@ -5,6 +5,7 @@
 
 #include "cli/lib/ask.h"
 #include "cli/lib/data_report.h"
+#include "cli/lib/integrity.h"
 #include "cli/lib/json.h"
 #include "cli/lib/lookup.h"
 #include "cluster/lease/balance.h"
@@ -102,6 +103,8 @@ void fs_list_publish(const struct cli_node *n, const struct usages *all, const s
 /* cfs fs list for a user who cannot read the node's key. */
 int fs_list_published(const struct fs_args *a);
 
+/* fs_loss.c. Has the primary of it->fs look for missing objects, unless it is too old for that, and waits. 0 or -errno. */
+int fs_check_objects(struct cli_node *n, struct integrity *it);
 /* Is TEXT, as in "copies=2", something that fs_set() takes? */
 bool fs_setting_is_good(const char *text);
 /* NODE gets that USE, and is emptied unless NO_WAIT; or stores again. LIMIT_S 0: however long it takes. */

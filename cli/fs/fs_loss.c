@@ -45,30 +45,38 @@ static void explain(const struct integrity *it)
 }
 
 /* A new primary knows nothing of the check, and is asked again. */
-static bool check_objects(struct cli_node *n, uint32_t fs)
+int fs_check_objects(struct cli_node *n, struct integrity *it)
 {
-	struct integrity it = { .fs = fs };
-	char line[BAR_LINE_MAX], size[UNITS_LEN];
-	DATA_REPORT(data);
+	char line[BAR_LINE_MAX];
 
 	for (;; uv_sleep(BAR_INTERVAL_MS)) {
-		it.action = it.is_checking_objects ? SCRUB_QUERY : SCRUB_CHECK_OBJECTS;
-		if (ask_server(n, &it) < 0 || it.has_checked_objects)
+		it->action = it->is_checking_objects ? SCRUB_QUERY : SCRUB_CHECK_OBJECTS;
+		if (ask_server(n, it) < 0 || it->has_checked_objects)
 			break;
-		snprintf(line, sizeof(line), "%s: looking for missing parts of files", it.name);
+		snprintf(line, sizeof(line), "%s: looking for missing parts of files", it->name);
 		bar_show_line(line);
 	}
 	bar_clear();
-	if (it.err == -EINVAL || it.err == -ENOENT)
+	return it->err == -EINVAL ? 0 : it->err;
+}
+
+static bool check_user(struct cli_node *n, uint32_t fs)
+{
+	struct integrity it = { .fs = fs };
+	const int r = fs_check_objects(n, &it);
+	char size[UNITS_LEN];
+	DATA_REPORT(data);
+
+	if (r == -ENOENT)
 		return true;
-	if (it.err)
+	if (r < 0)
 		print_error("cfs fs: nothing is acknowledged: %s cannot be checked for missing "
 			    "parts, because its server %s %s: run cfs status\n",
 			    it.name, it.server, integrity_err_text(it.err));
 	else if (!data_report_ask(n, config_fs_by_id(n->config, fs), &data) && data.account.missing)
 		printf("%s still lacks %s of its data. Run cfs fs lost-files %s for the files.\n",
 		       it.name, units_size(data.account.missing, size), it.name);
-	return !it.err;
+	return !r;
 }
 
 /*
@@ -91,7 +99,7 @@ static bool check_users(struct cli_node *n, const struct integrity *losses, size
 					data.v[i].err ||
 						data_account_at(&data.v[i].account, it->fs).bytes :
 					it->fs == c->fs[i].id;
-		if (is_affected && !check_objects(n, c->fs[i].id))
+		if (is_affected && !check_user(n, c->fs[i].id))
 			return false;
 	}
 	return true;

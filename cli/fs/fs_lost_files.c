@@ -50,11 +50,15 @@ int fs_lost_files(struct cli_node *n, const struct fs_args *a)
 	struct remote_keys keys = { 0 }, volume = { .node = n };
 	struct lost_files lf = { fs ? fs->id : 0, &keys.view, open_volume,
 				 print_path,	  &volume,    list_tier };
+	DATA_REPORT(data);
 	int r;
 
 	if (!fs)
 		return 1;
-	remote_keys_init(&keys, n, fs->id);
+	/* Objects that are recorded as missing may have been put back. */
+	if (!data_report_ask(n, fs, &data) && data.account.missing)
+		fs_check_objects(n, &(struct integrity){ .fs = lf.fs });
+	remote_keys_init(&keys, n, lf.fs);
 	r = n->config->level < CONFIG_SPREAD_LEVEL ? 0 : lost_files_find(&lf);
 	fflush(stdout);
 	if (r < 0)

@@ -105,4 +105,6 @@ cfs fs give-up --yes node4
 cfs fs acknowledge-loss .data
 eventually 60 "the loss is reported without a read" on node1 sh -c 'cfs status | grep -q "DATA LOSS.*one"'
 cfs fs acknowledge-loss one
+must_say "filesystem one lacks" cfs status --check
+on node1 rm /cluster/one/file
 eventually 60 "the cluster is healthy" cfs status --check

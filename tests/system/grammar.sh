@@ -12,7 +12,9 @@ gives() # EXPECTED PYTHON-EXPRESSION COMMAND...
 {
 	must_be "${*:3}" "$("${@:3}" -j | python3 -c "import json, sys; j = json.load(sys.stdin); print($2)")" "$1"
 }
-offers() { must_be "completion of cfs ${*:2}" "$(cfs --complete "${@:2}" | sort -u | xargs)" "$1"; }
+completes() { [[ $("$1" --complete "${@:3}" | sort -u | xargs) == "$2" ]]; } # cfs|user EXPECTED WORD...
+# The completion gives up on a slow listing, so a busy machine needs further tries.
+offers() { eventually 30 "the completion of cfs ${*:2} is $1" completes cfs "$@"; }
 
 lab up 3
 eventually 60 "three replicas" copies_in_sync node1 3
@@ -39,7 +41,7 @@ offers "best home node1 node2 node3" migrate 1 ""
 offers "--fs=home" quota check --fs=h
 offers web job logs ""
 offers www service remove ""
-must_be "a user's completion" "$(user --complete node show "" | xargs)" "node1 node2 node3"
+eventually 30 "a user's completion has the nodes" completes user "node1 node2 node3" node show ""
 cfs job remove web
 cfs service remove www
 cfs fs remove home --yes

@@ -74,7 +74,10 @@ void dir_entry_param(const struct tree_node *node, const struct ident *id, struc
 	if (node->id == TREE_P_environ)
 		ret->attr_timeout = TREE_PUBLIC_TIMEOUT;
 	ret->entry_timeout = process ? TREE_PROCESS_TIMEOUT : TREE_FIXED_TIMEOUT;
-	if (node->id == TREE_NODE || node->id == TREE_FS || node->id == TREE_SERVICE || tree_is_mirrored(node->id))
+	/* Another node, filesystem or service can take such a name at any time. */
+	if (node->id == TREE_NODE || node->id == TREE_FS || node->id == TREE_SERVICE)
+		ret->entry_timeout = 0;
+	else if (tree_is_mirrored(node->id))
 		ret->entry_timeout = TREE_PROCESS_TIMEOUT;
 	/* Fixed names below a process stay what they are: its own name is looked at again anyway. */
 	else if (process && node->id != TREE_PID && !node->number)

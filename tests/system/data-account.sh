@@ -32,6 +32,13 @@ must_fail "exists already" cfs fs create home --at /cluster/other --spread on
 must_be "the settings" "$(field home 'f["copies"], f["rate"], f["spread"]')" "3 None off"
 must_say "snapshots: kept" cfs fs destroy home --force
 
+step "a name that is used again means the new filesystem at once"
+must_be "the paths" "$(on node1 sh -ec 'for at in a b c; do
+	cfs fs create again --at /cluster/$at --on node1 >&2
+	cat /cluster/proc/cluster/cfs/again/path
+	cfs fs destroy again >&2
+done' | xargs)" "/a /b /c"
+
 step "a killed creation leaves all of a filesystem or nothing"
 for ms in 005 010 015 020 030 045 070 100; do
 	on node1 timeout -s KILL "0.$ms" cfs fs create cut --at /cluster/cut --on node1 || true

@@ -128,14 +128,20 @@ static void answered(void *ctx, int status, struct wire_blob result)
 	volume_wake(so->v);
 }
 
-/* Drops the names before NAME from the page. Returns true if NAME comes next. */
-static bool is_listed(struct place_listing *p, const char *name)
+/* Drops the names before NAME from the page. Returns true if NAME comes next, with no other SIZE.
+ */
+static bool is_listed(struct place_listing *p, const char *name, uint32_t size)
 {
 	struct wire_blob behind = p->rest;
 
-	for (const char *next; (next = object_names_next(&behind)); p->rest = behind)
-		if (strcmp(next, name) >= 0)
-			return !strcmp(next, name);
+	for (const char *next; (next = object_names_next(&behind)); p->rest = behind) {
+		const int order = strncmp(next, name, strlen(name));
+		const char *space = strchr(next, ' ');
+		const int64_t listed = space ? strtoll(space, NULL, 10) : -1;
+
+		if (order >= 0)
+			return !order && (listed < 0 || listed == size);
+	}
 	return false;
 }
 
@@ -157,10 +163,11 @@ static bool look_for_object(struct scrub_objects *so)
 		return true;
 	/* A listing also has the objects that a read has found damaged. */
 	if (!missing_has(&so->known, &so->sought)) {
-		if (is_listed(p, rq.name.text))
+		if (is_listed(p, rq.name.text, so->sought.size))
 			return true;
 		if (!p->rest.len && !p->has_ended && !so->has_listed) {
 			rq.verb = OBJECT_LIST;
+			rq.wants_sizes = true;
 			rq.name.text[strlen(rq.name.text) - 1] = '\0';
 		}
 	}

@@ -2,8 +2,10 @@
 #include "cfsd/tier/s3_call.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/bytes.h"
 #include "common/input.h"
@@ -66,6 +68,7 @@ static int init_delete(struct s3_call *c, struct wire_blob names)
 int s3_call_init(struct s3_call *c, const struct config_tier *t, const struct object_request *rq)
 {
 	*c = (struct s3_call){ .tier = *t, .verb = rq->verb, .name = rq->name };
+	c->wants_sizes = rq->wants_sizes;
 	config_tier_folder(t, c->folder);
 	if (rq->verb == OBJECT_LIST || rq->verb == OBJECT_GET_VERSIONING)
 		return 0;
@@ -234,10 +237,10 @@ static enum s3_next open_object(struct s3_call *c, const char *name)
 	return c->awaits_label ? pass_label(c) : S3_DONE;
 }
 
-/* Keeps the first OBJECT_NAMES_MAX names, sorted and without duplicates. */
+/* Keeps the first OBJECT_NAMES_MAX names, sorted and without duplicates. All have one length. */
 static void insert_name(struct wire_writer *names, const char *name)
 {
-	const size_t size = sizeof(struct object_name), most = OBJECT_NAMES_MAX * size;
+	const size_t size = strlen(name) + 1, most = OBJECT_NAMES_MAX * size;
 	size_t at = names->len;
 	int order = 1;
 
@@ -249,18 +252,26 @@ static void insert_name(struct wire_writer *names, const char *name)
 	memcpy(names->buf + at, name, size);
 }
 
-static void take_key(void *ctx, const char *key)
+static void take_key(void *ctx, const char *key, int64_t size)
 {
 	struct s3_call *c = ctx;
-	const size_t skip = strlen(c->folder), size = sizeof(c->name);
-	const char *last = c->names.len ? (char *)c->names.buf + c->names.len - size : c->name.text;
+	const size_t skip = strlen(c->folder);
+	char entry[sizeof(c->name) + 32];
+	const char *last;
+	size_t len;
 
 	if (c->verb != OBJECT_LIST || strncmp(key, c->folder, skip) != 0 ||
 	    !object_name_is_valid(key + skip))
 		return;
+	size = size < 0 ? -1 : MAX(size - SEAL_OVERHEAD, 0);
+	len = (size_t)snprintf(entry, sizeof(entry), "%.59s %20" PRId64, key + skip, size) + 1;
+	if (!c->wants_sizes)
+		len = sizeof(c->name);
+	entry[len - 1] = '\0';
+	last = c->names.len ? (char *)c->names.buf + c->names.len - len : c->name.text;
 	c->is_unsorted |= strcmp(key + skip, last) <= 0;
 	if (strcmp(key + skip, c->name.text) > 0)
-		insert_name(&c->names, key + skip);
+		insert_name(&c->names, entry);
 }
 
 /* A page may be empty, or have only foreign keys, while more follow. */

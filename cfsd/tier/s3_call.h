@@ -23,7 +23,7 @@ struct s3_call {
 	struct object_name name;
 	char folder[TIER_FOLDER_MAX];
 	struct wire_writer body, names;
-	bool is_sealed;
+	bool is_sealed, wants_sizes;
 	/* The label is read before a put or a deletion, and before an object counts as lost. */
 	bool awaits_label;
 	int suspected_loss; /* -ENOENT or -EIO, if the last get of the object gave that */

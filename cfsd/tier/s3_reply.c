@@ -10,11 +10,13 @@
 
 struct parse {
 	struct s3_reply reply;
-	void (*take_key)(void *ctx, const char *key);
+	s3_take_key take_key;
 	void *ctx;
 	unsigned depth;
 	char text[S3_TEXT_MAX];
 	size_t len; /* may exceed the buffer */
+	char key[S3_TEXT_MAX];
+	int64_t size;
 };
 
 static void on_start(void *ctx, const char *name, const char **attributes)
@@ -23,6 +25,10 @@ static void on_start(void *ctx, const char *name, const char **attributes)
 
 	(void)attributes;
 	p->len = 0;
+	if (!strcmp(name, "Contents")) {
+		*p->key = '\0';
+		p->size = -1;
+	}
 	if (p->depth++)
 		return;
 	if (!strcmp(name, "Error"))
@@ -84,12 +90,16 @@ static void on_end(void *ctx, const char *name)
 		p->reply.is_versioned = !strcmp(p->text, "Enabled");
 	else if (!strcmp(name, "NextContinuationToken"))
 		memcpy(p->reply.token, p->text, sizeof(p->text));
-	else if (!strcmp(name, "Key") && p->reply.kind == S3_LISTING)
-		p->take_key(p->ctx, unescape_url(p->text));
+	else if (!strcmp(name, "Key"))
+		memcpy(p->key, p->text, sizeof(p->text));
+	else if (!strcmp(name, "Size"))
+		p->size = strtoll(p->text, NULL, 10);
+	else if (!strcmp(name, "Contents") && p->reply.kind == S3_LISTING)
+		p->take_key(p->ctx, unescape_url(p->key), p->size);
 	p->len = 0;
 }
 
-void s3_reply_parse(struct wire_blob xml, void (*take_key)(void *ctx, const char *key), void *ctx,
+void s3_reply_parse(struct wire_blob xml, s3_take_key take_key, void *ctx,
 		    struct s3_reply *ret_reply)
 {
 	struct parse p = { .take_key = take_key, .ctx = ctx };

@@ -15,8 +15,10 @@ struct s3_reply {
 	char token[S3_TEXT_MAX]; /* continues a listing */
 };
 
-/* Each key of a listing goes to TAKE_KEY, without its URL encoding. */
-void s3_reply_parse(struct wire_blob xml, void (*take_key)(void *ctx, const char *key), void *ctx,
+/* Gets each key of a listing, without its URL encoding. SIZE is -1 if the listing has none. */
+typedef void (*s3_take_key)(void *ctx, const char *key, int64_t size);
+
+void s3_reply_parse(struct wire_blob xml, s3_take_key take_key, void *ctx,
 		    struct s3_reply *ret_reply);
 
 struct s3_error {

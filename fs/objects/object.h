@@ -68,6 +68,7 @@ struct object_request {
 	struct object_name name;
 	struct wire_blob data;
 	uint32_t off, len; /* of a GET; a tier always gives the whole object */
+	bool wants_sizes; /* A tier then lists each name with a space and its size, or -1. */
 };
 
 /* RESULT is borrowed until the return. An error that is not named above may pass. */

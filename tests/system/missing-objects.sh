@@ -51,6 +51,18 @@ s3_file "$object" -o /dev/null -T /tmp/object
 cfs scrub root
 await_health
 
+step "a scrub finds an object of the wrong size"
+for size in 0 1000; do
+	on node3 sh -c "head -c $size /tmp/object >/tmp/cut"
+	s3_file "$object" -o /dev/null -T /tmp/cut
+	must_fail /cluster/file cfs scrub root
+	s3_file "$object" -o /dev/null -T /tmp/object
+	cfs scrub root
+	eventually 30 "the loss is reported" status_says "root has a loss"
+	cfs fs acknowledge-loss root
+	await_health
+done
+
 step "an object that a read has found damaged counts although it exists"
 s3_file "$object" -o /dev/null -T /tmp/s3/cert
 must_fail "Input/output error" on node3 dd if=/cluster/file of=/dev/null bs=1M iflag=direct

@@ -16,6 +16,8 @@
 #define NAME(digit) "00000001-0000000000000000-0000000000000000-000000000000000" #digit
 #define ERROR(code) "<Error><Code>" #code "</Code><Message>AKIA</Message></Error>"
 #define KEY(key) "<Contents><Key>" key "</Key></Contents>"
+#define SIZED_KEY(digit, size) \
+	"<Contents><Key>" FOLDER NAME(digit) "</Key><Size>" #size "</Size></Contents>"
 #define MORE(token) \
 	"<IsTruncated>true</IsTruncated><NextContinuationToken>" token "</NextContinuationToken>"
 #define PAGE(text) "<ListBucketResult>" text "</ListBucketResult>"
@@ -241,6 +243,21 @@ Test(tiers, a_listing_skips_empty_pages_and_foreign_keys)
 	SCRIPT({ 200, PAGE("") });
 	cr_assert_eq(call(list), 0);
 	cr_assert_eq(result.len, 0);
+}
+
+Test(tiers, a_listing_gives_sizes_on_request)
+{
+	struct object_request rq = list;
+	struct wire_blob names;
+
+	rq.wants_sizes = true;
+	SCRIPT({ 200, PAGE(SIZED_KEY(1, 1032) KEY(FOLDER NAME(2)) SIZED_KEY(3, 0)) });
+	cr_assert_eq(call(rq), 0);
+	names = wire_blob_of(&result);
+	cr_assert_str_eq(object_names_next(&names), NAME(1) "                 1000");
+	cr_assert_str_eq(object_names_next(&names), NAME(2) "                   -1");
+	cr_assert_str_eq(object_names_next(&names), NAME(3) "                    0");
+	cr_assert_null(object_names_next(&names));
 }
 
 Test(tiers, an_unsorted_listing_is_read_whole_and_sorted)

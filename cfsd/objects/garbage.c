@@ -69,13 +69,13 @@ static uint64_t grace_s_of(const struct volume *v, uint32_t place)
 
 static uint64_t shortest_grace_s(const struct volume *v)
 {
-	VIEW_SCAN(s, store_view(v->store), KEY_OF(META_PLACE, PLACE_TIER), VIEW_SAME_KIND);
+	const struct data_account *a = &v->serving->objects.usage.account;
 	uint64_t shortest = UINT64_MAX;
-	struct wire_place_usage u;
 
-	while (view_next(&s))
-		if (!catalog_usage_decode(&s, &u) && u.garbage)
-			shortest = MIN(shortest, grace_s_of(v, u.place));
+	/* The tiers come last. */
+	for (size_t i = a->nr_places; i-- && a->places[i].id & PLACE_TIER;)
+		if (a->places[i].sum.garbage)
+			shortest = MIN(shortest, grace_s_of(v, a->places[i].id));
 	return shortest;
 }
 
@@ -107,16 +107,11 @@ static void list_garbage(struct volume *v, struct collector *c, bool in_tiers)
 
 static void find_in_tiers(struct volume *v, struct collector *c)
 {
-	struct object_service *s = &v->serving->objects;
-	struct tier_garbage *g = &s->tier_garbage;
+	const uint64_t grace_s = shortest_grace_s(v);
 
-	if (g->usage_ms != s->usage.ms)
-		*g = (struct tier_garbage){ s->usage.ms, s->usage.account.tiers.garbage ?
-								 shortest_grace_s(v) :
-								 UINT64_MAX };
-	if (s->usage.account.tiers.garbage && g->grace_s != UINT64_MAX)
+	if (grace_s != UINT64_MAX)
 		key_pass_begin(v, &c->pass, META_GARBAGE,
-			       PAUSE_MS + MIN(g->grace_s * 1000 / PASSES_PER_GRACE, DAY_MS));
+			       PAUSE_MS + MIN(grace_s * 1000 / PASSES_PER_GRACE, DAY_MS));
 	if (c->pass.next.len)
 		list_garbage(v, c, true);
 }
@@ -213,11 +208,12 @@ void garbage_step(struct volume *v)
 	}
 }
 
-bool garbage_is_busy(const struct object_service *s)
+bool garbage_is_busy(const struct volume *v)
 {
+	const struct object_service *s = &v->serving->objects;
+
 	return s->cuts.next.len || s->usage.account.volumes.garbage ||
-	       s->collectors[1].nr_objects ||
-	       (s->usage.account.tiers.garbage && !s->tier_garbage.grace_s);
+	       s->collectors[1].nr_objects || !shortest_grace_s(v);
 }
 
 void garbage_release(struct object_service *s)

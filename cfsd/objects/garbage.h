@@ -10,7 +10,7 @@
 
 void garbage_tick(struct volume *v);
 void garbage_step(struct volume *v);
-bool garbage_is_busy(const struct object_service *s);
+bool garbage_is_busy(const struct volume *v);
 void garbage_release(struct object_service *s);
 
 #endif

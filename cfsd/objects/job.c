@@ -76,10 +76,7 @@ void job_count(struct volume *v, uint64_t bytes)
 
 int job_no_volume_error(const struct volume *v)
 {
-	uint64_t total, left;
-
-	object_client_capacity(v->svc->objects, job_settings(v), &total, &left);
-	return left < total / 16 ? -ENOSPC : -EHOSTUNREACH;
+	return object_client_is_full(v->svc->objects, job_settings(v)) ? -ENOSPC : -EHOSTUNREACH;
 }
 
 bool job_is_stuck(const struct object_service *s)

@@ -49,15 +49,13 @@ bool snapshot_may_free_disk(struct volume *v, uint32_t node, uint32_t disk)
 {
 	const struct config *c = v->svc->config;
 	const struct config_fs *fs = config_fs_by_id(c, v->fs);
-	uint64_t total, left;
 
 	if (room_io_disk_of(v, node) == disk)
 		return true;
 	if (!fs || !data_account_on_node(&v->serving->objects.usage.account, c, node))
 		return false;
 	object_client_refresh(v->svc->objects, fs, ASK_AGAIN_MS);
-	object_client_capacity(v->svc->objects, fs, &total, &left);
-	return left < total / 16;
+	return object_client_is_full(v->svc->objects, fs);
 }
 
 /* ---- the search among the filesystems ---- */

@@ -120,11 +120,6 @@ struct object_service {
 		bool is_complete; /* The volumes have no other garbage, but what a running pass
 				     finds. */
 	} new_garbage;
-	struct tier_garbage {
-		uint64_t usage_ms; /* The rest is as of this `usage.ms`. */
-		uint64_t grace_s; /* the shortest of the tiers with garbage; UINT64_MAX: none may go
-				   */
-	} tier_garbage;
 
 	struct relocation {
 		struct key_pass pass;

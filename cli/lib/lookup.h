@@ -3,6 +3,7 @@
 #ifndef CFS_CLI_LOOKUP_H
 #define CFS_CLI_LOOKUP_H
 
+#include "cluster/config/config_node.h"
 #include "cluster/lease/placement.h"
 #include "common/encoding/json.h"
 #include "fs/objects/data_account.h"
@@ -28,13 +29,6 @@ static inline json_t *node_names_json(const struct config *c, const uint32_t *id
 	for (size_t i = 0; i < nr; i++)
 		json_array_append_new(names, json_string(node_name_or(c, ids[i], unknown)));
 	return names;
-}
-
-static inline bool node_is_up(const struct config *c, uint32_t id)
-{
-	const struct config_node *n = config_node_by_id(c, id);
-
-	return n && n->state == NODE_UP;
 }
 
 static inline const char *fs_noun(const struct config_fs *fs)

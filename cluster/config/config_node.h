@@ -41,4 +41,11 @@ const struct config_node *node_address_holder(const struct config *c, const stru
 /* Keeps those of LIST that nodes_set_address would change, and returns their number. */
 size_t node_addresses_filter(const struct config *c, struct node_address *list, size_t nr);
 
+static inline bool node_is_up(const struct config *c, uint32_t id)
+{
+	const struct config_node *n = config_node_by_id(c, id);
+
+	return n && n->state == NODE_UP;
+}
+
 #endif

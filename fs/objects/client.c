@@ -6,6 +6,7 @@
 #include <utlist.h>
 
 #include "cluster/client/peers.h"
+#include "cluster/config/config_node.h"
 #include "cluster/config/times.h"
 #include "common/cleanup.h"
 
@@ -69,13 +70,6 @@ static uint64_t now_ms(const struct object_client *cl)
 static const struct config *config_of(const struct object_client *cl)
 {
 	return cl->conf.config(cl->conf.ctx);
-}
-
-static bool is_up(const struct config *c, uint32_t node)
-{
-	const struct config_node *n = config_node_by_id(c, node);
-
-	return n && n->state == NODE_UP;
 }
 
 /* ---- attempts ---- */
@@ -241,7 +235,7 @@ static int ask_volume(struct attempt *a)
 		call->tried |= 1U << i;
 		a->node = volume->members[i];
 	}
-	call->was_up = is_up(c, a->node);
+	call->was_up = node_is_up(c, a->node);
 	call->loaded[call->nr_loaded++] = a->node;
 	if (call->rq.verb == OBJECT_PUT) {
 		space_note_put(&cl->space, volume, call->rq.data.len);
@@ -327,7 +321,7 @@ static void watch(struct object_call *call)
 
 	if (!volume || (call->rq.verb != OBJECT_GET && volume->server != a->node)) {
 		fail_attempt(call, -EREMCHG);
-	} else if (!is_up(c, a->node) && (call->was_up || !call->is_sent)) {
+	} else if (!node_is_up(c, a->node) && (call->was_up || !call->is_sent)) {
 		lose_node(call);
 	} else if (call->is_sent) {
 		a->refs++;
@@ -398,7 +392,7 @@ void object_client_refresh(struct object_client *cl, const struct config_fs *fs,
 			const uint32_t node = volume->in_sync[k];
 			struct attempt *a;
 
-			if (!is_up(c, node) ||
+			if (!node_is_up(c, node) ||
 			    !space_take_question(&cl->space, volume->id, node, age_ms, now))
 				continue;
 			a = malloc(sizeof(*a));
@@ -471,4 +465,12 @@ void object_client_free(struct object_client *cl)
 		cl->conf.tiers->close(cl->tiers);
 	peers_free(cl->peers);
 	uv_close((uv_handle_t *)&cl->timer, timer_closed);
+}
+
+bool object_client_is_full(struct object_client *cl, const struct config_fs *fs)
+{
+	uint64_t total, left;
+
+	object_client_capacity(cl, fs, &total, &left);
+	return left < total / 16;
 }

@@ -39,5 +39,6 @@ void object_client_refresh(struct object_client *cl, const struct config_fs *fs,
 uint32_t object_client_choose(struct object_client *cl, const struct space_wish *wish);
 void object_client_capacity(struct object_client *cl, const struct config_fs *fs,
 			    uint64_t *ret_total, uint64_t *ret_free);
+bool object_client_is_full(struct object_client *cl, const struct config_fs *fs);
 
 #endif

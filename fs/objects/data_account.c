@@ -4,23 +4,17 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "cluster/config/config_node.h"
 #include "cluster/config/config_spread.h"
 #include "cluster/config/config_tier.h"
 #include "common/array.h"
-
-static bool is_up(const struct config *c, uint32_t node)
-{
-	const struct config_node *n = config_node_by_id(c, node);
-
-	return n && n->state == NODE_UP;
-}
 
 size_t replicas_ready(const struct config *c, const struct config_fs *fs)
 {
 	size_t nr = 0;
 
 	for (size_t i = 0; i < fs->nr_in_sync; i++)
-		nr += is_up(c, fs->in_sync[i]);
+		nr += node_is_up(c, fs->in_sync[i]);
 	return nr;
 }
 
@@ -71,7 +65,7 @@ static int add_place(struct data_account *a, const struct config *c, const struc
 		p.copies = volume ? volume->copies : fs->copies;
 		p.replicas = volume ? (unsigned)replicas_ready(c, volume) : 1;
 		a->fewest_replicas = MIN(a->fewest_replicas, p.replicas);
-		a->unserved += volume && !is_up(c, volume->server) ? u->bytes : 0;
+		a->unserved += volume && !node_is_up(c, volume->server) ? u->bytes : 0;
 		a->pools |= 1u << p.copies;
 	}
 	return ARRAY_ADD(a->places, a->nr_places, p);

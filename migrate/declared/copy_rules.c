@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster/config/config_node.h"
 #include "common/input.h"
 #include "migrate/deputy/restart.h"
 
@@ -12,17 +13,10 @@
 
 /* ---- whether ---- */
 
-static bool is_up(const struct config *c, uint32_t node)
-{
-	const struct config_node *n = config_node_by_id(c, node);
-
-	return n && n->state == NODE_UP;
-}
-
 bool copy_is_ready(const struct config *c, const struct config_copy *copy)
 {
 	return copy->state == COPY_READY && config_copy_is_held(copy, copy->node) &&
-	       is_up(c, copy->node);
+	       node_is_up(c, copy->node);
 }
 
 /* A job that has done its work counts, such as one that prepares a directory. */
@@ -56,7 +50,7 @@ struct text copy_awaited_job(const struct config *c, const struct config_job *jo
 const struct config_fs *copy_unserved_fs(const struct config *c)
 {
 	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++)
-		if (fs->copies && !is_up(c, fs->server))
+		if (fs->copies && !node_is_up(c, fs->server))
 			return fs;
 	return NULL;
 }
@@ -99,7 +93,7 @@ enum copy_need copy_need(const struct config *c, const struct config_job *job, u
 			return COPY_NEED_TIME;
 	}
 	/* The first one is the root, which has the logs. The job itself waits for the others. */
-	if (c->nr_fs && !is_up(c, c->fs[0].server))
+	if (c->nr_fs && !node_is_up(c, c->fs[0].server))
 		return COPY_NEED_FILES;
 	return text_len(copy_awaited_job(c, job)) ? COPY_NEED_JOB : COPY_NEED_NODE;
 }

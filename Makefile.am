@@ -77,6 +77,7 @@ include migrate/memory/Makemodule.am
 include migrate/net/Makemodule.am
 include migrate/unix/Makemodule.am
 include vip/Makemodule.am
+include backup/Makemodule.am
 include cli/Makemodule.am
 include cli/top/Makemodule.am
 include cli/openssi/Makemodule.am

@@ -7,9 +7,9 @@
 #include "cli/fs/drain.h"
 #include "cli/fs/fs.h"
 #include "cli/process/move_wait.h"
-#include "cli/process/order.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
+#include "migrate/client/order.h"
 
 #define WHERE_TIMEOUT_MS 10000
 

@@ -4,9 +4,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "backup/lost_files.h"
 #include "cli/fs/fs.h"
 #include "cli/lib/integrity.h"
-#include "cli/recovery/lost_files.h"
 #include "cli/recovery/remote_keys.h"
 #include "cli/tier/tier.h"
 #include "cluster/config/config_spread.h"

@@ -7,11 +7,11 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 
-#include "cli/process/order.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/input.h"
 #include "common/unix.h"
+#include "migrate/client/order.h"
 
 static void explain(const struct run_answer *a, bool is_change)
 {

@@ -14,11 +14,11 @@
 #include "cli/lib/cmd.h"
 #include "cli/lib/quantity.h"
 #include "cli/process/goto.h"
-#include "cli/process/order.h"
 #include "common/array.h"
 #include "common/escape.h"
 #include "common/file_tree.h"
 #include "common/input.h"
+#include "migrate/client/order.h"
 #include "wire/snapshot.h"
 
 #define KEEP 5

@@ -11,9 +11,9 @@
 #include "cli/lib/json.h"
 #include "cli/process/goto.h"
 #include "cli/process/move_wait.h"
-#include "cli/process/order.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
+#include "migrate/client/order.h"
 #include "migrate/move/load.h"
 
 struct args {

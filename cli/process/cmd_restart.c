@@ -11,8 +11,8 @@
 
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
-#include "cli/process/order.h"
 #include "common/escape.h"
+#include "migrate/client/order.h"
 
 struct args {
 	const char *node, *dir;

@@ -10,16 +10,16 @@
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
 #include "cli/lib/quantity.h"
-#include "cli/process/order.h"
-#include "cli/process/run_spec.h"
 #include "cli/process/run_vm.h"
-#include "cli/process/run_resume.h"
 #include "common/escape.h"
 #include "common/ip.h"
 #include "common/process/crlf.h"
+#include "migrate/client/order.h"
+#include "migrate/client/run_spec.h"
 #include "migrate/deputy/restart.h"
 #include "migrate/job/spec.h"
 #include "migrate/process/mobility.h"
+#include "migrate/resume/resume.h"
 
 enum { OPTION_RESUME = 0x200, OPTION_EVERY, OPTION_FILES };
 

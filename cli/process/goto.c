@@ -5,10 +5,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cli/process/order.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/input.h"
+#include "migrate/client/order.h"
 
 int cli_goto(const char *verb, const char *at, const struct msg_goto_req *req, unsigned flags)
 {

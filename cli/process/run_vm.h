@@ -5,8 +5,8 @@
 
 #include <argp.h>
 
-#include "cli/process/order.h"
-#include "cli/process/run_spec.h"
+#include "migrate/client/order.h"
+#include "migrate/client/run_spec.h"
 #include "migrate/vm/spec.h"
 
 enum run_vm_key {

@@ -10,12 +10,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "backup/replica.h"
 #include "cfsd/readonly/store_readonly.h"
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
 #include "cli/lib/json.h"
 #include "cli/recovery/export_replica.h"
-#include "cli/recovery/replica.h"
 #include "cluster/config/junction.h"
 #include "cluster/identity/stop_note.h"
 #include "common/cleanup.h"

@@ -5,10 +5,10 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "backup/import.h"
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
 #include "cli/lib/units.h"
-#include "cli/recovery/import.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 

@@ -9,13 +9,13 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "cfsd/store/damage.h"
+#include "backup/export_objects.h"
+#include "backup/export_walk.h"
+#include "backup/replica.h"
 #include "cfsd/readonly/store_readonly.h"
+#include "cfsd/store/damage.h"
 #include "cli/lib/args.h"
 #include "cli/lib/units.h"
-#include "cli/recovery/export_objects.h"
-#include "cli/recovery/export_walk.h"
-#include "cli/recovery/replica.h"
 #include "common/clock.h"
 #include "common/escape.h"
 #include "fs/inode/blocks.h"

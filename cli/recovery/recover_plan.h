@@ -3,8 +3,8 @@
 #ifndef CFS_CLI_RECOVER_PLAN_H
 #define CFS_CLI_RECOVER_PLAN_H
 
+#include "backup/replica.h"
 #include "cli/lib/node.h"
-#include "cli/recovery/replica.h"
 
 /* What another node has said. */
 struct recover_peer {
@@ -22,5 +22,11 @@ struct recover_plan {
 };
 
 void recover_plan_print(const struct recover_plan *plan);
+
+enum { REPLICA_HOLDERS_SIZE = CONFIG_MEMBERS_MAX * (CONFIG_NAME_MAX + 4) };
+
+/* The nodes with an in-sync replica, as in "node1 or node2". */
+const char *replica_holders(const struct config *c, const struct config_fs *fs,
+			    char buf[REPLICA_HOLDERS_SIZE]);
 
 #endif

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <tar.h>
 
-#include "cli/recovery/pax.h"
+#include "backup/pax.h"
 #include "common/cleanup.h"
 #include "tests/lib/fuzz.h"
 

@@ -11,7 +11,7 @@ set -o pipefail
 # parts that it may use. The indented lines list the part's folders: a folder may use the folders
 # on later lines, but not those on its own line.
 layers='
-cli: cfsd fuse procfs-cluster migrate vip shm fs cluster wire common
+cli: backup cfsd fuse procfs-cluster migrate vip shm fs cluster wire common
 	cli
 	cli/up cli/top cli/openssi cli/node cli/complete
 	cli/monitor
@@ -19,11 +19,13 @@ cli: cfsd fuse procfs-cluster migrate vip shm fs cluster wire common
 	cli/quota cli/job cli/snapshot
 	cli/recovery
 	cli/process
-	cli/resume cli/service cli/shm cli/tier
+	cli/service cli/shm cli/tier
 	cli/cluster
 	cli/status
 	cli/lib
 	cli/grammar
+backup: cfsd fs cluster wire common
+	backup
 cfsd: fs cluster wire common
 	cfsd
 	cfsd/external cfsd/tier
@@ -55,6 +57,8 @@ procfs-cluster: cluster wire common
 	procfs-cluster/combine
 	procfs-cluster
 migrate: cluster wire common
+	migrate/resume
+	migrate/client
 	migrate
 	migrate/transfers
 	migrate/declared/daemon

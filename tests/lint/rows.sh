@@ -8,7 +8,7 @@ cd "${CFS_SRCDIR:-$(dirname "$0")/../..}" || exit 2
 names=$(sed -nE 's/^OP\((\w+),.*/\1/p' fs/ops/ops.def | paste -sd'|')
 number="MSG_(($names)\\b|##)"
 if grep -rnE --include='*.[ch]' "(\\bcase|[=!<>]=|[<>[]) *$number|$number *([=!]=|[<>])" \
-	cluster fs cfsd fuse procfs-cluster migrate cli | grep -vE '^fs/ops/op(_row)?\.c:.*MSG_##'; then
+	cluster fs cfsd fuse procfs-cluster migrate backup cli | grep -vE '^fs/ops/op(_row)?\.c:.*MSG_##'; then
 	echo "ask op_needs() or op_outcome() instead; what they do not say yet becomes a field in fs/ops/op_row.h"
 	exit 1
 fi

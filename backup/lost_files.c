@@ -1,0 +1,296 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "backup/lost_files.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <stdio.h>
+
+#include "common/by_id.h"
+#include "common/file_tree.h"
+#include "common/hash.h"
+#include "fs/inode/dentry.h"
+#include "fs/inode/inode.h"
+#include "fs/objects/catalog.h"
+#include "fs/objects/map.h"
+#include "fs/objects/missing.h"
+
+struct sought_id {
+	uint64_t writer, number;
+};
+
+struct sought_object {
+	struct sought_id id;
+	uint64_t copy;
+	uint32_t place;
+	bool is_stored, is_missing;
+	UT_hash_handle hh;
+};
+
+struct noted_inode {
+	uint64_t ino, parent;
+	char *name; /* of a directory */
+	bool has_cuts, is_lost, is_named;
+	UT_hash_handle hh;
+};
+
+struct loss_search {
+	struct lost_files *lf;
+	struct sought_object *objects;
+	struct noted_inode *inodes;
+	uint32_t *places; /* common/by_id.h */
+	size_t nr_places;
+};
+
+static int scan(struct loss_search *ls, uint8_t kind,
+		int (*fn)(struct loss_search *ls, const struct view_scan *s))
+{
+	VIEW_SCAN(s, ls->lf->view, KEY_KIND(kind), VIEW_SAME_KIND);
+
+	while (view_next(&s))
+		s.err = fn(ls, &s);
+	return s.err;
+}
+
+/* ---- objects ---- */
+
+static struct sought_object *find_object(const struct loss_search *ls, const struct wire_object *o)
+{
+	const struct sought_id id = { o->writer, o->number };
+
+	/* NOLINTNEXTLINE(clang-analyzer-core.Undefined*): it cannot read a struct as bytes */
+	return HASH_LOOKUP(ls->objects, id, id);
+}
+
+static int note_object(struct loss_search *ls, const struct view_scan *s)
+{
+	struct sought_object *sought;
+	struct catalog_entry e;
+	struct sought_id id;
+
+	if (catalog_decode(s->at.val, s->at.vlen, &e) ||
+	    (e.object.place & PLACE_TIER && !ls->lf->list_tier))
+		return 0;
+	id = (struct sought_id){ e.object.writer, e.object.number };
+	/* NOLINTNEXTLINE(clang-analyzer-core.Undefined*): it cannot read a struct as bytes */
+	sought = HASH_LOOKUP_OR_ADD(ls->objects, id, id);
+	if (!sought || !BY_ID_ADD(ls->places, ls->nr_places, e.object.place))
+		return -ENOMEM;
+	sought->copy = e.object.copy;
+	sought->place = e.object.place;
+	return 0;
+}
+
+/* False: NAME is behind the filesystem's objects. */
+static bool note_stored(struct loss_search *ls, const char *name, uint32_t place)
+{
+	struct sought_object *sought;
+	struct wire_object o;
+	uint32_t fs;
+
+	if (!object_name_parse(name, &fs, &o))
+		return true;
+	sought = fs == ls->lf->fs ? find_object(ls, &o) : NULL;
+	if (sought && sought->copy == o.copy && sought->place == place)
+		sought->is_stored = true;
+	return fs == ls->lf->fs;
+}
+
+static int search_volume(struct loss_search *ls, uint32_t place)
+{
+	const struct fs_view *volume = ls->lf->open_volume(ls->lf->ctx, place);
+	struct object_name name = object_name(ls->lf->fs, &(struct wire_object){ 0 });
+
+	if (!volume)
+		return 0;
+
+	VIEW_SCAN(s, volume, KEY_DENTRY(INODE_ROOT, name.text), VIEW_SAME_NUMBER);
+
+	while (view_next(&s)) {
+		size_t len;
+		const char *text = meta_key_name(s.at.key, s.at.klen, &len);
+
+		snprintf(name.text, sizeof(name.text), "%.*s", (int)len, text);
+		if (!note_stored(ls, name.text, place))
+			break;
+	}
+	return s.err;
+}
+
+static int search_tier(struct loss_search *ls, uint32_t place)
+{
+	struct object_name after = object_name(ls->lf->fs, &(struct wire_object){ 0 });
+	struct wire_writer page = { 0 };
+	int r = 0;
+
+	for (bool has_more = true; !r && has_more; page.len = 0) {
+		struct wire_blob names;
+
+		r = ls->lf->list_tier(ls->lf->ctx, place & ~PLACE_TIER, after.text, &page) ?:
+											     page.err;
+		names = wire_blob_of(&page);
+		has_more = false;
+		for (const char *name; !r && (name = object_names_next(&names));) {
+			has_more = note_stored(ls, name, place);
+			snprintf(after.text, sizeof(after.text), "%s", name);
+		}
+	}
+	wire_writer_release(&page);
+	return r;
+}
+
+/* In a running cluster the object may have moved since the first look at the catalog. */
+static int confirm_missing(struct loss_search *ls, const struct view_scan *s)
+{
+	struct catalog_entry e;
+	struct sought_object *sought = catalog_decode(s->at.val, s->at.vlen, &e) ?
+					       NULL :
+					       find_object(ls, &e.object);
+
+	if (sought)
+		sought->is_missing = !sought->is_stored && sought->copy == e.object.copy;
+	return 0;
+}
+
+/* A listing also has the objects that a read has found damaged. */
+static int add_known_missing(struct loss_search *ls)
+{
+	struct missing_objects known;
+	const int r = missing_load(ls->lf->view, &known);
+
+	for (size_t i = 0; !r && i < known.nr; i++) {
+		struct sought_object *sought = find_object(ls, &known.listed[i]);
+
+		if (sought)
+			sought->is_missing = true;
+	}
+	return r;
+}
+
+static int find_missing_objects(struct loss_search *ls)
+{
+	int r = scan(ls, META_OBJECT, note_object);
+
+	for (size_t i = 0; !r && i < ls->nr_places; i++)
+		r = (ls->places[i] & PLACE_TIER ? search_tier : search_volume)(ls, ls->places[i]);
+	return r < 0 ? r : scan(ls, META_OBJECT, confirm_missing);
+}
+
+/* ---- inodes ---- */
+
+static struct noted_inode *get_inode(struct loss_search *ls, uint64_t ino)
+{
+	return HASH_LOOKUP_OR_ADD(ls->inodes, ino, ino);
+}
+
+static struct noted_inode *find_inode(const struct loss_search *ls, uint64_t ino)
+{
+	return HASH_LOOKUP(ls->inodes, ino, ino);
+}
+
+static int note_cuts(struct loss_search *ls, const struct view_scan *s)
+{
+	struct noted_inode *file = get_inode(ls, s->number);
+
+	if (file)
+		file->has_cuts = true;
+	return file ? 0 : -ENOMEM;
+}
+
+static int check_row(struct loss_search *ls, const struct view_scan *s)
+{
+	const struct sought_object *sought;
+	struct noted_inode *file;
+	struct map_row row;
+	MAP_HEAD(head);
+	int r = map_row_decode(&s->at, &row);
+
+	if (r)
+		return r;
+	sought = row.kind == MAP_OBJECT ? find_object(ls, &row.id) : NULL;
+	if (row.kind != MAP_LOST && !(sought && sought->is_missing))
+		return 0;
+	file = get_inode(ls, s->number);
+	if (!file || file->is_lost)
+		return file ? 0 : -ENOMEM;
+	r = file->has_cuts ? map_head_load(ls->lf->view, s->number, &head) : 0;
+	file->is_lost = !map_row_is_cut(&head, &row);
+	ls->lf->nr_nameless += file->is_lost;
+	return r;
+}
+
+/* ---- names ---- */
+
+static char *copy_name(const struct view_scan *s)
+{
+	size_t len;
+	const char *name = meta_key_name(s->at.key, s->at.klen, &len);
+
+	return strndup(name, len);
+}
+
+static int note_directory(struct loss_search *ls, const struct view_scan *s)
+{
+	struct noted_inode *dir;
+	struct dentry d;
+
+	if (dentry_decode(s->at.val, s->at.vlen, &d) || d.type != DT_DIR)
+		return 0;
+	dir = get_inode(ls, d.ino);
+	if (dir && !dir->name) {
+		dir->parent = s->number;
+		dir->name = copy_name(s);
+	}
+	return dir && dir->name ? 0 : -ENOMEM;
+}
+
+/* Renames during the scan can hide a directory or make a circle. The path then begins with "?". */
+static char *make_path(const struct loss_search *ls, const struct view_scan *s)
+{
+	size_t steps_left = HASH_COUNT(ls->inodes);
+	char *path = copy_name(s);
+
+	for (uint64_t ino = s->number; path && ino != INODE_ROOT;) {
+		const struct noted_inode *dir = steps_left-- ? find_inode(ls, ino) : NULL;
+		_cleanup_free_ char *rest = path;
+
+		path = file_join(dir && dir->name ? dir->name : "?", rest);
+		ino = dir && dir->name ? dir->parent : INODE_ROOT;
+	}
+	return path;
+}
+
+static int tell_name(struct loss_search *ls, const struct view_scan *s)
+{
+	_cleanup_free_ char *path = NULL;
+	struct dentry d;
+	struct noted_inode *file = dentry_decode(s->at.val, s->at.vlen, &d) ? NULL :
+									      find_inode(ls, d.ino);
+
+	if (!file || !file->is_lost)
+		return 0;
+	path = make_path(ls, s);
+	if (!path)
+		return -ENOMEM;
+	ls->lf->found(ls->lf->ctx, path);
+	ls->lf->nr_named += !file->is_named;
+	ls->lf->nr_nameless -= !file->is_named;
+	file->is_named = true;
+	return 0;
+}
+
+int lost_files_find(struct lost_files *lf)
+{
+	struct loss_search ls = { lf };
+	int r = find_missing_objects(&ls) ?: add_known_missing(&ls);
+
+	if (!r)
+		r = scan(&ls, META_MAP_CUT, note_cuts) ?: scan(&ls, META_MAP_ROW, check_row);
+	if (!r && lf->nr_nameless)
+		r = scan(&ls, META_DENTRY, note_directory) ?: scan(&ls, META_DENTRY, tell_name);
+	for (struct noted_inode *in = ls.inodes; in; in = in->hh.next)
+		free(in->name);
+	HASH_FREE_ALL(ls.inodes);
+	HASH_FREE_ALL(ls.objects);
+	free(ls.places);
+	return r;
+}

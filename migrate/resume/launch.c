@@ -1,0 +1,186 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/resume/launch.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+#include "common/cleanup.h"
+#include "common/escape.h"
+#include "common/file.h"
+#include "common/file_tree.h"
+#include "common/text_file.h"
+#include "migrate/client/order.h"
+#include "migrate/client/run_spec.h"
+#include "migrate/job/spec.h"
+#include "migrate/resume/closed_files.h"
+#include "migrate/resume/open_files.h"
+
+enum { INPUT_NOTICE_MS = 3000, SAVE_TRIES = 3, SAVE_AGAIN_US = 500000 };
+
+/* As fork(2). The child gets no signal from our terminal, and dies with us. */
+static pid_t fork_child(void)
+{
+	const pid_t parent = getpid(), pid = fork();
+
+	if (!pid && (setsid() < 0 || prctl(PR_SET_PDEATHSIG, SIGKILL) || getppid() != parent))
+		_exit(EXIT_LOST);
+	return pid < 0 ? -errno : pid;
+}
+
+/* ---- starting ---- */
+
+/* A later run could not continue in the middle of a pipe. */
+static int spool_input(const struct resume_dir *d)
+{
+	_cleanup_close_ int to =
+		openat(d->fd, "stdin", O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
+	static char bytes[1 << 20];
+	int r = to < 0 ? -errno : 0, patience_ms = INPUT_NOTICE_MS;
+
+	for (uint64_t at = 0; !r;) {
+		ssize_t len;
+
+		if (!poll(&(struct pollfd){ STDIN_FILENO, POLLIN }, 1, patience_ms)) {
+			print_error("cfs run: --resume waits for the end of standard input: add "
+				    "</dev/null if the job reads none\n");
+			patience_ms = -1;
+			continue;
+		}
+		len = read(STDIN_FILENO, bytes, sizeof(bytes));
+		if (len <= 0)
+			return len || fsync(to) ? -errno : 0;
+		r = file_write_all(to, bytes, (size_t)len, at);
+		at += (uint64_t)len;
+	}
+	return r;
+}
+
+static int use_spool(struct wire_stdfd *stream, const struct resume_dir *d, const char *name,
+		     uint32_t flags)
+{
+	*stream = (struct wire_stdfd){ .kind = STDFD_FILE,
+				       .path = file_join(d->path, name),
+				       .flags = flags };
+	return stream->path ? 0 : -ENOMEM;
+}
+
+static int redirect_output(struct wire_stdfd *stream, const struct resume_dir *d, const char *name)
+{
+	if (truncate(PATH_JOIN(d->path, name), 0))
+		return -errno;
+	if (stream->kind != STDFD_RELAY && stream->kind != STDFD_FILE)
+		return 0;
+	return use_spool(stream, d, name, O_WRONLY | O_APPEND);
+}
+
+static int describe(struct run_spec *spec, char **command, const struct resume_dir *d)
+{
+	struct msg_job_start_req *start = &spec->start;
+	int r = run_spec_init(spec, command, false, false);
+
+	if (isatty(STDIN_FILENO))
+		start->in.kind = STDFD_NULL;
+	if (!r && start->in.kind == STDFD_RELAY)
+		r = spool_input(d) ?: use_spool(&start->in, d, "stdin", O_RDONLY);
+	return r						 ?:
+		       redirect_output(&start->out, d, "stdout") ?:
+		       redirect_output(&start->err, d, "stderr");
+}
+
+static void tell_start(void *pipe_end, uint32_t cpid)
+{
+	if (write(*(int *)pipe_end, &cpid, sizeof(cpid)) < 0)
+		_exit(EXIT_LOST);
+}
+
+static int become_stub(const struct resume_options *o, const struct resume_dir *d, int started)
+{
+	static struct run_spec spec;
+	const char *checkpoint = resume_dir_checkpoint(d);
+	/* The lock shows that the saved process has ended, and another may have its pid. */
+	struct msg_job_load_req load = { .dir = PATH_JOIN(d->path, checkpoint ?: ""),
+					 .node = "",
+					 .force = true };
+	const struct order_conf conf = { .verb = "run",
+					 .type = checkpoint ? MSG_job_load : MSG_job_start,
+					 .request = checkpoint ? (const void *)&load : &spec.start,
+					 .level = ORDER_BOUND_LEVEL,
+					 .flags = ORDER_BOUND,
+					 .show_pid = o->show_pid,
+					 .started = tell_start,
+					 .ctx = &started };
+	const bool ended_cleanly = resume_dir_take_clean_end(d);
+	static struct wire_writer kept;
+	const int r = checkpoint ? open_files_prepare(d, checkpoint, ended_cleanly, &kept) :
+				   describe(&spec, o->command, d);
+
+	if (r) {
+		print_error("cfs run: cannot prepare the job's files in %s: %s\n", d->path,
+			    strerror(-r));
+		return EXIT_LOST;
+	}
+	if (checkpoint && !ended_cleanly && !o->files)
+		closed_files_warn_later(d, checkpoint);
+	load.kept = wire_blob_of(&kept);
+	return order_job(&conf);
+}
+
+pid_t launch_job(const struct resume_options *o, const struct resume_dir *d, int *ret_started)
+{
+	int ends[2];
+	pid_t pid;
+
+	if (pipe2(ends, O_CLOEXEC | O_NONBLOCK))
+		return -errno;
+	pid = fork_child();
+	if (!pid)
+		exit(become_stub(o, d, ends[1]));
+	close(ends[1]);
+	*ret_started = ends[0];
+	return pid;
+}
+
+/* ---- saving ---- */
+
+/* A process that starts or ends at that moment can make one attempt fail. */
+static int save(const struct resume_dir *d, const struct save_order *order)
+{
+	const struct msg_goto_req req = { .cpid = order->cpid,
+					  .node = "",
+					  .save = PATH_JOIN(d->path, "partial"),
+					  .files = order->files,
+					  .ends = order->is_last };
+	const struct order_conf conf = { .verb = "run: warning: cannot save the job",
+					 .type = MSG_goto,
+					 .request = &req,
+					 .level = ORDER_BOUND_LEVEL,
+					 .is_quiet = true };
+	struct run_answer answer;
+
+	for (int i = 0; i < SAVE_TRIES; i++) {
+		resume_dir_discard_partial(d);
+		if (order_ask(&conf, &answer) >= 0)
+			return 0;
+		if (answer.error == -ESRCH || !*answer.reason)
+			return 1;
+		usleep(SAVE_AGAIN_US);
+	}
+	if (!order->is_quiet)
+		order_print_refusal(&conf, &answer);
+	return 1;
+}
+
+pid_t launch_save(const struct resume_dir *d, const struct save_order *order)
+{
+	const pid_t pid = fork_child();
+
+	if (!pid)
+		exit(save(d, order));
+	return pid;
+}

@@ -1,0 +1,505 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/resume/resume.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/signalfd.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "common/bytes.h"
+#include "common/cleanup.h"
+#include "common/clock.h"
+#include "common/escape.h"
+#include "common/text_file.h"
+#include "migrate/deputy/order.h"
+#include "migrate/resume/closed_files.h"
+#include "migrate/resume/identity.h"
+#include "migrate/resume/launch.h"
+#include "migrate/resume/open_files.h"
+#include "migrate/resume/output.h"
+#include "migrate/resume/script.h"
+#include "migrate/resume/siblings.h"
+#include "migrate/resume/srun.h"
+#include "migrate/resume/timetable.h"
+
+enum {
+	TICK_MS = 200,
+	SIGNAL_SPREAD_MS =
+		200, /* A signal to a cgroup reaches all its processes within this time. */
+	ASK_MS = 300000,
+	ASK_AGAIN_MS = 20000,
+	ASK_TRIES = 3,
+	DRAIN_MS = 2000,
+	REQUEUE_MS = 60000,
+};
+
+struct run {
+	const struct resume_options *options;
+	char *files;
+	struct resume_dir dir;
+	struct output outputs[2];
+	int output_results[2]; /* of the last output_copy() */
+	int signals, sentinel;
+	int started; /* of launch_job(); -1 once it has been read */
+	int end_signal; /* that has told this run to end; 0: none */
+
+	pid_t stub; /* 0: it has ended, */
+	int status; /* with this wait status */
+	bool has_run;
+	uint32_t cpid;
+
+	struct timetable times;
+	pid_t saver; /* 0: no save is under way */
+	bool is_saved; /* the result of the last one */
+	bool has_progressed, has_failed; /* any of them */
+	uint64_t heartbeat_ms;
+
+	struct slurm_job slurm;
+	struct slurm_state state;
+	struct script script;
+	uint64_t ask_ms;
+	unsigned nr_unanswered;
+	bool is_limit_handled;
+	bool is_fresh; /* It had no checkpoint. */
+};
+
+/* ---- events ---- */
+
+static int open_signals(void)
+{
+	static const int wanted[] = { SIGCHLD, SIGHUP,	SIGINT, SIGTERM, SIGQUIT, SIGUSR1,
+				      SIGUSR2, SIGALRM, SIGURG, SIGXCPU, SIGPIPE, SIGTSTP };
+	struct sigaction action;
+	sigset_t set;
+
+	sigemptyset(&set);
+	for (size_t i = 0; i < ARRAY_LEN(wanted); i++)
+		if (!sigaction(wanted[i], NULL, &action) && action.sa_handler != SIG_IGN)
+			sigaddset(&set, wanted[i]);
+	sigprocmask(SIG_BLOCK, &set, NULL);
+	return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+}
+
+static void signal_job(const struct run *r, int signo)
+{
+	if (r->stub)
+		kill(r->stub, signo);
+}
+
+static void take_signal(struct run *r, int signo)
+{
+	if (signo == SIGHUP || signo == SIGINT || signo == SIGTERM) {
+		r->end_signal = signo;
+	} else if (signo == SIGTSTP && r->stub) {
+		killpg(r->stub, SIGSTOP);
+		raise(SIGSTOP);
+		killpg(r->stub, SIGCONT);
+	} else if (signo != SIGCHLD && signo != SIGPIPE) {
+		signal_job(r, signo);
+	}
+}
+
+static void reap_children(struct run *r)
+{
+	ssize_t len;
+	int status;
+
+	if (r->stub && waitpid(r->stub, &r->status, WNOHANG) > 0)
+		r->stub = 0;
+	if (r->saver && waitpid(r->saver, &status, WNOHANG) > 0) {
+		r->saver = 0;
+		r->is_saved = !status;
+	}
+	len = r->started < 0 ? -1 : read(r->started, &r->cpid, sizeof(r->cpid));
+	if (len >= 0) {
+		r->has_run = len;
+		r->times.saved_ms = monotonic_ms();
+		close(TAKE_FD(r->started));
+	}
+	script_poll(&r->script);
+	if (r->script.is_held)
+		r->end_signal = SIGTERM;
+}
+
+/* Until the job runs, a restart rewrites the spools. */
+static void copy_output(struct run *r)
+{
+	for (size_t i = 0; r->has_run && i < 2; i++) {
+		r->output_results[i] = output_copy(&r->outputs[i], !r->stub);
+		if (r->output_results[i] == -EPIPE)
+			signal_job(r, SIGPIPE);
+	}
+}
+
+/* Waits for a tick at most, and does all that cannot wait for a decision. */
+static void step(struct run *r)
+{
+	struct pollfd fds[] = { { r->signals, POLLIN },
+				{ r->started, POLLIN },
+				{ r->output_results[0] == -EAGAIN ? STDOUT_FILENO : -1, POLLOUT },
+				{ r->output_results[1] == -EAGAIN ? STDERR_FILENO : -1, POLLOUT } };
+	struct signalfd_siginfo info;
+
+	poll(fds, ARRAY_LEN(fds),
+	     r->output_results[0] > 0 || r->output_results[1] > 0 ? 0 : TICK_MS);
+	while (read(r->signals, &info, sizeof(info)) > 0)
+		take_signal(r, (int)info.ssi_signo);
+	reap_children(r);
+	if (monotonic_ms() >= r->heartbeat_ms) {
+		r->heartbeat_ms = monotonic_ms() + RESUME_HEARTBEAT_MS;
+		if (!resume_dir_heartbeat(&r->dir)) {
+			print_error("cfs run: the lock on %s was lost, so another run may have the "
+				    "job: this one ends\n",
+				    r->dir.path);
+			script_release(&r->script);
+			exit(EXIT_LOST);
+		}
+	}
+	copy_output(r);
+}
+
+/* Returns 0, or the error that keeps a part back. */
+static int drain_output(struct run *r)
+{
+	const uint64_t until_ms = monotonic_ms() + DRAIN_MS;
+
+	copy_output(r);
+	for (size_t i = 0; i < 2; i++) {
+		while (r->output_results[i] > 0 || r->output_results[i] == -EAGAIN) {
+			if (r->end_signal && monotonic_ms() >= until_ms)
+				return -EINTR;
+			step(r);
+		}
+		if (r->outputs[i].is_file && fsync(r->outputs[i].to))
+			return -errno;
+		if (r->output_results[i] && r->output_results[i] != -EPIPE)
+			return r->output_results[i];
+	}
+	return 0;
+}
+
+/* ---- saving ---- */
+
+/* The job then has got the signal too, and what it does from there on is not worth keeping. */
+static bool was_cgroup_signalled(const struct run *r)
+{
+	return poll(&(struct pollfd){ r->sentinel, POLLIN }, 1, SIGNAL_SPREAD_MS) > 0;
+}
+
+static bool save(struct run *r, bool is_last)
+{
+	const struct save_order order = { r->cpid, r->files, is_last, r->has_failed && !is_last };
+	const uint64_t began_ms = monotonic_ms();
+	struct timespec begun;
+	int error;
+
+	clock_gettime(CLOCK_REALTIME, &begun);
+	r->is_saved = false;
+	r->saver = launch_save(&r->dir, &order);
+	while (r->saver > 0)
+		step(r);
+	error = r->saver;
+	r->saver = 0;
+	if (r->is_saved && !is_last && r->end_signal)
+		r->is_saved = !was_cgroup_signalled(r);
+	if (r->is_saved)
+		error = resume_dir_commit(&r->dir, begun, is_last);
+	if (error)
+		print_error("cfs run: warning: cannot save the job in %s: %s\n", r->dir.path,
+			    strerror(-error));
+	r->has_failed = error || !r->is_saved;
+	r->has_progressed |= !r->has_failed;
+	resume_dir_discard_partial(&r->dir);
+	if (!r->has_failed && *r->slurm.id && !r->files)
+		closed_files_note_sizes(&r->dir);
+	r->times.saved_ms = monotonic_ms();
+	if (r->times.saved_ms - began_ms > r->times.longest_ms)
+		r->times.longest_ms = r->times.saved_ms - began_ms;
+	return !r->has_failed;
+}
+
+/* ---- Slurm ---- */
+
+/* Without an answer, the last one stays. */
+static void ask_slurm(struct run *r)
+{
+	const struct slurm_state state = slurm_ask(&r->slurm);
+
+	r->ask_ms = monotonic_ms() + (state.phase ? ASK_MS : ASK_AGAIN_MS);
+	if (state.phase) {
+		r->state = state;
+		r->times.limit_ms = state.left_s == UINT64_MAX ?
+					    0 :
+					    monotonic_ms() + state.left_s * 1000;
+	} else if (!r->state.phase && ++r->nr_unanswered == ASK_TRIES) {
+		print_error("cfs run: warning: squeue does not tell the time limit of job %s, so "
+			    "the job may not be requeued: "
+			    "check that squeue works on this node\n",
+			    r->slurm.id);
+	}
+}
+
+/* The limit may have been raised since the last question. */
+static bool is_near_limit(struct run *r)
+{
+	const uint64_t now_ms = monotonic_ms();
+
+	if (!*r->slurm.id || r->is_limit_handled)
+		return false;
+	if (now_ms < r->ask_ms && now_ms < timetable_last_save(&r->times))
+		return false;
+	ask_slurm(r);
+	/* squeue rounds to seconds. */
+	return monotonic_ms() + 2000 >= timetable_last_save(&r->times);
+}
+
+/* A command that differs in each run never finds its checkpoint. */
+static bool starts_over_each_time(const struct run *r)
+{
+	if (!r->is_fresh || r->slurm.nr_restarts < 2 || siblings_count_saved(&r->dir, true) < 2)
+		return false;
+	print_error("cfs run: the job is not requeued, because its runs do not continue each "
+		    "other: keep the command the same\n");
+	return true;
+}
+
+/* True if Slurm will run the job again. A job that is never saved would be requeued for ever. */
+static bool requeue(struct run *r)
+{
+	for (int i = 0; *r->slurm.id && i < ASK_TRIES; i++) {
+		const struct slurm_state now = slurm_ask(&r->slurm);
+
+		if (now.phase == SLURM_REQUEUED)
+			return true;
+		if (!now.phase)
+			continue;
+		if (!r->has_progressed || !now.can_requeue ||
+		    (now.phase != SLURM_RUNNING && now.phase != SLURM_TIMED_OUT))
+			return false;
+		if (starts_over_each_time(r))
+			return false;
+		if (slurm_requeue(&r->slurm))
+			return true;
+	}
+	return false;
+}
+
+/* ---- the end ---- */
+
+static void tell_of_checkpoint(const struct run *r)
+{
+	print_error("cfs run: the job's checkpoint stays: run the same command with --resume=%s to "
+		    "continue it, or remove that directory\n",
+		    r->options->dir ?: r->dir.path);
+}
+
+static void remove_directory(struct run *r, bool has_succeeded)
+{
+	const bool waits = has_succeeded && siblings_count_unfinished(&r->dir, &r->slurm) > 1;
+
+	open_files_check_cuts(&r->dir);
+	if (waits && !r->files)
+		closed_files_note_sizes(&r->dir);
+	if (!waits || fsync(r->outputs[0].spool) || fsync(r->outputs[1].spool) ||
+	    siblings_mark_finished(&r->dir, &r->slurm))
+		resume_dir_remove(&r->dir);
+	siblings_remove_if_finished(&r->dir, &r->slurm);
+}
+
+/* The job has ended by itself. A signal, such as the OOM killer's, is no reason to start over. */
+static int finish(struct run *r)
+{
+	const int status = WIFEXITED(r->status) ? WEXITSTATUS(r->status) :
+						  128 + WTERMSIG(r->status);
+	const bool was_killed = WIFSIGNALED(r->status) || status == 128 + SIGKILL;
+	const int error = drain_output(r);
+
+	if (error) {
+		print_error("cfs run: cannot write the job's output: %s. All of it is in %s\n",
+			    strerror(-error), r->dir.path);
+		return status ?: EXIT_LOST;
+	}
+	if ((was_killed || !r->has_run) && resume_dir_checkpoint(&r->dir))
+		tell_of_checkpoint(r);
+	else
+		remove_directory(r, !status);
+	return status;
+}
+
+static void kill_job(struct run *r)
+{
+	if (r->stub)
+		killpg(r->stub, SIGKILL);
+	signal_job(r, SIGKILL);
+	while (r->stub)
+		step(r);
+	drain_output(r);
+}
+
+/* Ends this run, so that a later one continues the job. */
+static int suspend(struct run *r)
+{
+	uint64_t until_ms;
+
+	kill_job(r);
+	if (requeue(r)) {
+		/* The script must not get to its next command. */
+		for (until_ms = monotonic_ms() + REQUEUE_MS;
+		     !r->end_signal && monotonic_ms() < until_ms;)
+			step(r);
+	} else if (!resume_dir_checkpoint(&r->dir)) {
+		print_error("cfs run: warning: the job has no checkpoint, so its next run starts "
+			    "from the beginning\n");
+	} else if (*r->slurm.id || isatty(STDERR_FILENO)) {
+		tell_of_checkpoint(r);
+	}
+	return 128 + (r->end_signal ?: SIGTERM);
+}
+
+static int obey_signal(struct run *r)
+{
+	if (!r->options->dir && slurm_ask(&r->slurm).phase == SLURM_CANCELLED) {
+		kill_job(r);
+		remove_directory(r, false);
+		return 128 + r->end_signal;
+	}
+	if (was_cgroup_signalled(r)) {
+		print_error("cfs run: warning: the signal has reached the job too, so its work "
+			    "since the last checkpoint is lost: "
+			    "signal only cfs run, as systemd does with KillMode=mixed\n");
+		return suspend(r);
+	}
+	if (r->has_run && r->stub && save(r, true))
+		return suspend(r);
+	return r->stub || !WIFEXITED(r->status) ? suspend(r) : finish(r);
+}
+
+static int supervise(struct run *r)
+{
+	for (step(r); r->stub && !r->end_signal; step(r)) {
+		if (!r->has_run)
+			continue;
+		if (is_near_limit(r)) {
+			r->is_limit_handled = true;
+			if (save(r, r->state.can_requeue) && r->state.can_requeue)
+				return suspend(r);
+		} else if (monotonic_ms() >= timetable_next_save(&r->times)) {
+			save(r, false);
+		}
+	}
+	if (!r->end_signal && was_cgroup_signalled(r))
+		step(r);
+	return r->end_signal ? obey_signal(r) : finish(r);
+}
+
+/* ---- the start ---- */
+
+/* In each run of a batch script, a pipe has a new reader that wants all output. */
+static int open_outputs(struct run *r)
+{
+	const int error =
+		output_open(&r->outputs[0], r->dir.fd, "stdout", STDOUT_FILENO, *r->slurm.id) ?:
+			output_open(&r->outputs[1], r->dir.fd, "stderr", STDERR_FILENO,
+				    *r->slurm.id);
+
+	if (!error && !r->outputs[0].is_file && r->outputs[0].sent)
+		print_error("cfs run: the output continues behind the %llu bytes of earlier runs\n",
+			    (unsigned long long)r->outputs[0].sent);
+	return error;
+}
+
+/* The first task of a step also speaks for those on other nodes, which cannot see srun. */
+static bool may_get_output_twice(const struct run *r, int fd)
+{
+	const struct output *o = &r->outputs[fd - STDOUT_FILENO];
+	const bool is_first_task = r->slurm.nr_tasks > 1 && !r->slurm.rank;
+
+	if (o->repeats && (r->slurm.script || !r->slurm.nr_tasks))
+		return true;
+	return (o->repeats || (is_first_task && !o->is_file)) && srun_may_append(&r->slurm, fd);
+}
+
+/* Slurm runs the whole batch script again. These of its effects can spoil a result. */
+static void warn_of_rerun(struct run *r)
+{
+	if (r->is_fresh && r->slurm.nr_restarts && siblings_count_saved(&r->dir, false))
+		print_error("cfs run: warning: this command starts from its beginning, and the job "
+			    "has a checkpoint of another: "
+			    "keep arguments and redirections the same in each run, and put several "
+			    "steps into one script for --resume\n");
+	if (r->is_fresh)
+		return;
+	if (may_get_output_twice(r, STDOUT_FILENO) || may_get_output_twice(r, STDERR_FILENO))
+		print_error("cfs run: warning: a pipe gets the output of earlier runs again, so a "
+			    "reader that appends has it twice: redirect to a file with >\n");
+	ask_slurm(r);
+	/* squeue rounds to seconds. */
+	if (r->state.phase && r->state.used_s != UINT64_MAX && !r->files)
+		closed_files_warn_shortened(&r->dir, r->state.used_s + 2);
+}
+
+/* A command that has finished in an earlier run only delivers its output. */
+static int start(struct run *r)
+{
+	const bool has_finished = siblings_take_finished(&r->dir, &r->slurm);
+	int error = open_outputs(r);
+
+	r->signals = open_signals();
+	if (error || r->signals < 0)
+		return error ?: -errno;
+	error = r->slurm.script ? script_trace(&r->script, r->slurm.script) : 0;
+	if (error)
+		print_error("cfs run: warning: cannot trace the batch script (%s), so a preemption "
+			    "loses the work since the last checkpoint: "
+			    "put exec before cfs run\n",
+			    strerror(-error));
+	r->times = (struct timetable){ monotonic_ms(), r->options->every_s * UINT64_C(1000) };
+	r->is_fresh = !has_finished && !resume_dir_checkpoint(&r->dir);
+	if (r->is_fresh && r->dir.was_used)
+		print_error(
+			"cfs run: warning: the last run ended before its first checkpoint, so the "
+			"job starts from its beginning: check the files to which it appends\n");
+	closed_files_note_outputs(&r->dir, &r->slurm);
+	if (*r->slurm.id)
+		warn_of_rerun(r);
+	r->has_run = has_finished;
+	r->stub = has_finished ? 0 : launch_job(r->options, &r->dir, &r->started);
+	return r->stub < 0 ? r->stub : 0;
+}
+
+int resume_run(const struct resume_options *options)
+{
+	_cleanup_free_ char *files = options->files ? realpath(options->files, NULL) : NULL;
+	struct run r = { options, files, .started = -1 };
+	int result;
+
+	if (options->files && !files) {
+		print_error("cfs run: --files %s: %s\n", options->files, strerror(errno));
+		return EXIT_LOST;
+	}
+	signal(SIGCHLD, SIG_DFL);
+	r.slurm = slurm_find_job();
+	r.sentinel = identity_claim(options, &r.slurm, &r.dir);
+	if (r.sentinel < 0)
+		return EXIT_LOST;
+	if (files && path_is_within(r.dir.path, files)) {
+		print_error("cfs run: --files %s would contain its own checkpoint: give "
+			    "--resume=DIR outside it\n",
+			    files);
+		if (!resume_dir_checkpoint(&r.dir))
+			resume_dir_remove(&r.dir);
+		return EXIT_LOST;
+	}
+	result = start(&r);
+	if (result < 0) {
+		print_error("cfs run: --resume: %s: %s\n", r.dir.path, strerror(-result));
+		return EXIT_LOST;
+	}
+	result = supervise(&r);
+	script_release(&r.script);
+	return result;
+}

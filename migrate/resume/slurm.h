@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The Slurm job that this process belongs to, through its environment, squeue and scontrol. */
+#ifndef CFS_MIGRATE_RESUME_SLURM_H
+#define CFS_MIGRATE_RESUME_SLURM_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+struct slurm_job {
+	char id[48]; /* "12", or "12_3" in an array; "": there is none */
+	char part[64]; /* tells apart the tasks of an array or a step; "": there is only one */
+	uint64_t nr_tasks, rank; /* of the step, under srun; else 0 */
+	uint64_t nr_restarts;
+	pid_t script; /* the shell that Slurm has started, if that is an ancestor; else 0 */
+};
+
+struct slurm_state {
+	enum slurm_phase {
+		SLURM_UNKNOWN,
+		SLURM_RUNNING,
+		SLURM_TIMED_OUT,
+		SLURM_REQUEUED,
+		SLURM_CANCELLED,
+		SLURM_ENDING, /* for another reason */
+	} phase;
+	bool can_requeue;
+	uint64_t left_s; /* UINT64_MAX: no limit */
+	uint64_t used_s; /* by this run; UINT64_MAX: unknown */
+};
+
+struct slurm_job slurm_find_job(void);
+/* Waits a few seconds at most. */
+struct slurm_state slurm_ask(const struct slurm_job *job);
+/* Parses squeue's answer to that question, and changes LINE. Pure. */
+struct slurm_state slurm_parse(char *line, uint64_t nr_restarts);
+bool slurm_requeue(const struct slurm_job *job);
+/* Does Slurm keep the job's output files from run to run? */
+bool slurm_appends(void);
+/* Has PATH the name of the job's --output or --error? */
+bool slurm_is_output(const struct slurm_job *job, const char *path);
+/* Does the last name of PATH fit that of PATTERN, as sbatch(1) defines it? Pure. */
+bool slurm_name_matches(const char *pattern, const char *path);
+
+#endif

@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The srun processes of a Slurm job. They pass on what its tasks write to their pipes. */
+#ifndef CFS_MIGRATE_RESUME_SRUN_H
+#define CFS_MIGRATE_RESUME_SRUN_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "migrate/resume/slurm.h"
+
+/* Is PID an srun of the job that this process belongs to? */
+bool srun_is_own(pid_t pid);
+/*
+ * May the place where srun puts a task's stream FD still have the output of earlier runs? Only
+ * tasks on srun's node can tell. Elsewhere the first task assumes so.
+ */
+bool srun_may_append(const struct slurm_job *job, int fd);
+
+#endif

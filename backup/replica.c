@@ -26,6 +26,19 @@ const char *replica_date(time_t when, char buf[REPLICA_DATE_SIZE])
 	return buf;
 }
 
+const char *replica_holders(const struct config *c, const struct config_fs *fs,
+			    char buf[REPLICA_HOLDERS_SIZE])
+{
+	char *end = stpcpy(buf, "");
+
+	for (size_t i = 0; i < fs->nr_in_sync; i++) {
+		const struct config_node *n = config_node_by_id(c, fs->in_sync[i]);
+
+		end = stpcpy(stpcpy(end, i ? " or " : ""), n ? n->name : "?");
+	}
+	return buf;
+}
+
 const char *replica_state_name(enum replica_state state)
 {
 	static const char *const names[] = { "absent", "incomplete", "damaged", "unsynced",

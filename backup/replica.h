@@ -23,10 +23,13 @@ struct replica_age {
 	struct wire_logpos position;
 };
 
-enum { REPLICA_DATE_SIZE = 32 };
+enum { REPLICA_DATE_SIZE = 32, REPLICA_HOLDERS_SIZE = CONFIG_MEMBERS_MAX * (CONFIG_NAME_MAX + 4) };
 
 /* In UTC, so that the dates of two nodes can be compared. "unknown" for 0. */
 const char *replica_date(time_t when, char buf[REPLICA_DATE_SIZE]);
+/* The nodes with an in-sync replica, as in "node1 or node2". */
+const char *replica_holders(const struct config *c, const struct config_fs *fs,
+			    char buf[REPLICA_HOLDERS_SIZE]);
 /* One word, for listings. */
 const char *replica_state_name(enum replica_state state);
 enum replica_state replica_state_of(struct store *store);

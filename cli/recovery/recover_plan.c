@@ -6,22 +6,11 @@
 #include <string.h>
 
 #include "backup/lost_files.h"
-#include "cli/lib/lookup.h"
 #include "cli/lib/units.h"
 #include "cluster/config/config_recover.h"
 #include "cluster/config/config_tier.h"
 #include "cluster/identity/recovery.h"
 #include "common/escape.h"
-
-const char *replica_holders(const struct config *c, const struct config_fs *fs,
-			    char buf[REPLICA_HOLDERS_SIZE])
-{
-	char *end = stpcpy(buf, "");
-
-	for (size_t i = 0; i < fs->nr_in_sync; i++)
-		end = stpcpy(stpcpy(end, i ? " or " : ""), node_name_of(c, fs->in_sync[i]));
-	return buf;
-}
 
 static void print_nodes(const struct recover_plan *plan)
 {

@@ -23,10 +23,4 @@ struct recover_plan {
 
 void recover_plan_print(const struct recover_plan *plan);
 
-enum { REPLICA_HOLDERS_SIZE = CONFIG_MEMBERS_MAX * (CONFIG_NAME_MAX + 4) };
-
-/* The nodes with an in-sync replica, as in "node1 or node2". */
-const char *replica_holders(const struct config *c, const struct config_fs *fs,
-			    char buf[REPLICA_HOLDERS_SIZE]);
-
 #endif

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "tests/lib/lone_identity.h"
+#include "tests/lib/openssl_peer.h"
 #include "wire/tls/tls_internal.h"
 #include "wire/tls/tls_stream.h"
 
@@ -20,28 +20,11 @@ static SSL_CTX *their_ctx;
 static SSL *theirs;
 static uint8_t text[LEN], got[ROOM], wire[ROOM];
 
-static SSL_CTX *context_of(struct tls_identity *identity)
-{
-	SSL *ssl = tls_identity_new_ssl(identity);
-	SSL_CTX *ctx = SSL_get_SSL_CTX(ssl);
-
-	SSL_free(ssl);
-	return ctx;
-}
-
 static void up(void)
 {
-	SSL_CTX *our_ctx;
-
 	id = lone_identity();
 	their_id = lone_identity();
-	our_ctx = context_of(id);
-	their_ctx = context_of(their_id);
-	SSL_CTX_set_keylog_callback(their_ctx, NULL);
-	SSL_CTX_set1_cert_store(their_ctx, SSL_CTX_get_cert_store(our_ctx));
-	SSL_CTX_use_certificate(their_ctx, SSL_CTX_get0_certificate(our_ctx));
-	SSL_CTX_use_PrivateKey(their_ctx, SSL_CTX_get0_privatekey(our_ctx));
-	SSL_CTX_clear_chain_certs(their_ctx);
+	their_ctx = openssl_peer_context(id, their_id);
 	for (size_t i = 0; i < LEN; i++)
 		text[i] = (uint8_t)(i % 1000 < 500 ? i * 7 >> 2 : 0);
 }
@@ -79,22 +62,10 @@ static void give_ours(void)
 static void connect_variant(int variant)
 {
 	bool we_serve = variant & 1;
-	int state = 0;
 
 	disconnect();
 	cr_assert_eq(tls_stream_new(id, we_serve, &out, &ours), 0);
-	theirs = SSL_new(their_ctx);
-	SSL_set_bio(theirs, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
-	SSL_set_ciphersuites(theirs, variant & 2 ? "TLS_CHACHA20_POLY1305_SHA256" :
-						   "TLS_AES_128_GCM_SHA256");
-	(we_serve ? SSL_set_connect_state : SSL_set_accept_state)(theirs);
-	for (int i = 0; i < 4; i++) {
-		SSL_do_handshake(theirs);
-		tls_stream_lend(ours, wire, take_theirs());
-		state = tls_stream_handshake(ours);
-		give_ours();
-	}
-	cr_assert(state == 1 && SSL_is_init_finished(theirs), "%s", tls_stream_reason(ours));
+	theirs = openssl_peer_connect(their_ctx, ours, &out, we_serve, variant & 2);
 }
 
 /* Reads LEN bytes of `wire` in pieces of PIECE, at most MOST at a time. Returns the sum or an

@@ -101,7 +101,8 @@ sole_replica()
 	lab down
 }
 
-has_table() { on "$1" sh -c "ls $replica/meta/*.ldb" >/dev/null 2>&1; }
+# LevelDB may still be writing the newest table, or merging it with others.
+tables_rest() { on "$1" sh -ec 'cd "$1"; before=$(ls -l *.ldb); sleep 2; test "$before" = "$(ls -l *.ldb)"' - "$replica/meta"; }
 two_replicas()
 {
 	local node file
@@ -114,7 +115,7 @@ two_replicas()
 		# LevelDB's write buffer is 1 MiB on this disk.
 		on node1 python3 -c 'import os
 for i in range(40): os.setxattr("/cluster", "user.pad", os.urandom(60000)); os.fsync(os.open("/cluster", 0))'
-		eventually 30 "$node has a table" has_table "$node"
+		eventually 30 "the tables of $node no longer change" tables_rest "$node"
 		file=$(newest "$node" 'meta/*.ldb')
 		lab disk "$node" flip "$file" $(($(size_of "$node" "$file") - 10))
 		on node1 cfs scrub --rate 1G >/dev/null || true

@@ -299,7 +299,7 @@ double lend_name(struct request *rq, const struct wire_attr *attr)
 bool lend_needs_renewal(struct fstree *t)
 {
 	uv_update_time(t->loop);
-	return client_fresh_for(t->client) < LEFT_MIN_MS + SPARE_MS;
+	return t->lender->tick_ns && client_fresh_for(t->client) < LEFT_MIN_MS + SPARE_MS;
 }
 
 bool lend_may_list(struct request *rq, uint64_t ino, struct wire_attr *ret_attr)

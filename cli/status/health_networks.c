@@ -4,15 +4,10 @@
 
 #include "cli/status/health_report.h"
 
-static const struct config_node *node_at(const struct health_report *r, size_t index)
-{
-	return config_node_by_id(r->config, r->map.ids[index]);
-}
-
 /* A node with one address need not be on all networks. */
 static bool is_on_all_networks(const struct health_report *r, size_t source)
 {
-	return r->map.has_answered[source] && *node_at(r, source)->other_hosts;
+	return r->map.has_answered[source] && *health_node_at(r, source)->other_hosts;
 }
 
 /* False also if the link of SOURCE is to blame: a third node reaches TARGET there, and has lost an
@@ -32,7 +27,7 @@ static bool has_failed(const struct health_report *r, size_t source, size_t targ
 static void add_failed_network(const struct health_report *r, size_t target, size_t host,
 			       json_t *list)
 {
-	const struct config_node *to = node_at(r, target);
+	const struct config_node *to = health_node_at(r, target);
 	const struct host_list hosts = host_list_of(to->host, to->other_hosts);
 	const char *first = NULL;
 	char more[48] = "";
@@ -40,7 +35,7 @@ static void add_failed_network(const struct health_report *r, size_t target, siz
 
 	for (size_t f = r->map.nr_sources; f-- > 0;) {
 		if (f != target && has_failed(r, f, target, host)) {
-			first = node_at(r, f)->name;
+			first = health_node_at(r, f)->name;
 			nr++;
 		}
 	}

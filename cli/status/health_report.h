@@ -18,6 +18,11 @@ struct health_report {
 	bool is_left_behind; /* this node */
 };
 
+static inline const struct config_node *health_node_at(const struct health_report *r, size_t index)
+{
+	return config_node_by_id(r->config, r->map.ids[index]);
+}
+
 /*
  * health_ask.c. Has the nodes of C try each other's ports. ANSWERS: NULL when there is a quorum,
  * else as from cli_reach(). Takes PORT_PROBE_MS when a port is silent. 0 or -errno.

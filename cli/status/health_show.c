@@ -8,11 +8,6 @@
 
 enum { NAMES_SHOWN = 8, REMEDY_LEN = 288 };
 
-static const struct config_node *node_at(const struct health_report *r, size_t index)
-{
-	return config_node_by_id(r->config, r->map.ids[index]);
-}
-
 static const char *remedy_text(const struct config *c, const struct health_risk *risk,
 			       char buf[REMEDY_LEN])
 {
@@ -67,14 +62,14 @@ static const char *remedy_text(const struct config *c, const struct health_risk 
 static void print_blocked(const struct health_report *r, size_t first, size_t target, bool *told)
 {
 	const uint8_t *states = r->map.states[first][target];
-	const struct config_node *to = node_at(r, target);
+	const struct config_node *to = health_node_at(r, target);
 	size_t nr = 0;
 
 	printf("UNREACHABLE:");
 	for (size_t f = first; f < r->map.nr_sources; f++) {
 		if (memcmp(r->map.states[f][target], states, NODE_PORTS))
 			continue;
-		printf("%s %s", f == first ? "" : ",", node_at(r, f)->name);
+		printf("%s %s", f == first ? "" : ",", health_node_at(r, f)->name);
 		told[f] = true;
 	}
 	printf(" cannot connect to %s (%s) on", to->name, to->host);
@@ -120,7 +115,7 @@ static void print_unchecked(const struct health_report *r)
 	for (size_t f = 0; f < r->map.nr_targets; f++)
 		if (!r->map.has_answered[f])
 			printf("%s %s", nr++ ? "," : "\nUNKNOWN: connections from",
-			       node_at(r, f)->name);
+			       health_node_at(r, f)->name);
 	if (nr)
 		printf(": cfsd there is an older version, or did not answer this machine.\n");
 	if (r->nr_left_out)
@@ -230,14 +225,14 @@ void health_print(const struct health_report *r)
 
 static void add_closed(const struct health_report *r, size_t source, size_t target, json_t *list)
 {
-	const struct config_node *to = node_at(r, target);
+	const struct config_node *to = health_node_at(r, target);
 
 	for (unsigned p = 0; p < NODE_PORTS; p++) {
 		uint8_t state = r->map.states[source][target][p];
 
 		if (port_state_is_closed(state))
 			json_array_append_new(list, json_pack("{s:s, s:s, s:i, s:s}", "from",
-							      node_at(r, source)->name, "to",
+							      health_node_at(r, source)->name, "to",
 							      to->name, "port", (int)(to->port + p),
 							      "reason", port_state_text(state)));
 	}
@@ -277,7 +272,7 @@ void health_add_json(const struct health_report *r, json_t *all)
 
 	for (size_t f = 0; f < r->map.nr_sources; f++) {
 		if (r->map.has_answered[f])
-			json_array_append_new(checked, json_string(node_at(r, f)->name));
+			json_array_append_new(checked, json_string(health_node_at(r, f)->name));
 		for (size_t t = 0; t < r->map.nr_targets; t++)
 			add_closed(r, f, t, unreachable);
 	}

@@ -44,15 +44,21 @@ static int known_obstacle(const struct status *s, uint32_t self, size_t node)
 static int ask_disks(const struct cli_node *n, struct status *s, int *node_errs)
 {
 	const struct config *c = s->config;
+	_cleanup_free_ bool *has_replica = calloc(c->nr_nodes, sizeof(*has_replica));
 
-	for (size_t i = 0; s->is_summarized && i < c->nr_nodes; i++) {
-		size_t fs = 0;
+	if (!has_replica)
+		return -ENOMEM;
+	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++) {
+		for (size_t k = 0; k < fs->nr_members; k++) {
+			const struct config_node *member = config_node_by_id(c, fs->members[k]);
 
-		while (fs < c->nr_fs && !config_fs_is_member(&c->fs[fs], c->nodes[i].id))
-			fs++;
-		if (fs == c->nr_fs)
-			node_errs[i] = -ENODATA;
+			if (member)
+				has_replica[member - c->nodes] = true;
+		}
 	}
+	for (size_t i = 0; s->is_summarized && i < c->nr_nodes; i++)
+		if (!has_replica[i])
+			node_errs[i] = -ENODATA;
 	s->disks = disks_ask(n, c, node_errs);
 	for (size_t i = 0; i < s->health.nr_risks; i++) {
 		struct health_risk *risk = &s->health.risks[i];

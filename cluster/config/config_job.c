@@ -96,14 +96,6 @@ bool job_name_is_good(const char *name)
 	return apply_name_is_good(name, CONFIG_NAME_MAX) && !name[strspn(name, allowed)];
 }
 
-const char *copy_state_name(enum copy_state state)
-{
-	static const char *const names[] = { "new",	 "starting", "running", "ready",
-					     "finished", "failed",   "stopped", "lost" };
-
-	return (size_t)state < ARRAY_LEN(names) ? names[state] : "unknown";
-}
-
 /* ---- lookups ---- */
 
 const struct config_job *config_job_by_id(const struct config *c, uint32_t id)

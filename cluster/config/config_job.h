@@ -142,7 +142,6 @@ bool job_names_have(const char *list, const char *name);
 /* Letters, digits, "_", "." and "-", of which the last two cannot come first. */
 bool job_name_is_good(const char *name);
 /* "ready", "lost" and so on. */
-const char *copy_state_name(enum copy_state state);
 /* The bytes that DEF was made from. */
 struct wire_blob job_definition_bytes(const struct wire_job_definition *def);
 

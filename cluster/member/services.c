@@ -18,11 +18,6 @@ static struct director_view view_of(struct cluster *cl)
 				       raft_core_leads(cl->core, now) && !cl->transferring };
 }
 
-static struct wire_blob blob_of(const struct wire_writer *w)
-{
-	return (struct wire_blob){ w->buf, (uint32_t)w->len };
-}
-
 static void passed_on(void *rq, int status, const void *rep)
 {
 	rpc_reply(rq, status ? -EHOSTUNREACH : 0, rep);
@@ -53,7 +48,8 @@ static void answer_report(struct cluster *cl, uint32_t node, struct rpc_req *rq,
 	r = director_leader_hear(&cl->directors, &view, node, req, &grants);
 	director_leader_list(&cl->directors, &view, &req->watches, &reports);
 	rpc_reply(rq, r ?: reports.err,
-		  &(struct msg_service_report_rep){ blob_of(&grants), blob_of(&reports) });
+		  &(struct msg_service_report_rep){ wire_blob_of(&grants),
+						    wire_blob_of(&reports) });
 	wire_writer_release(&grants);
 	wire_writer_release(&reports);
 }
@@ -88,7 +84,7 @@ static void serve_list(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 	}
 	wire_writer_init(&reports);
 	director_leader_list(&cl->directors, &view, NULL, &reports);
-	rpc_reply(rq, reports.err, &(struct msg_service_list_rep){ blob_of(&reports) });
+	rpc_reply(rq, reports.err, &(struct msg_service_list_rep){ wire_blob_of(&reports) });
 	wire_writer_release(&reports);
 }
 

@@ -39,8 +39,6 @@ const struct config_fs *fs_find(const struct cli_node *n, const char *name);
 const struct config_fs *fs_find_own(const struct cli_node *n, const char *name);
 /* The same for a node that is to get a copy, which must be up and be one that stores. */
 const struct config_node *fs_find_store(const struct cli_node *n, const char *name);
-/* Asks on the terminal, and wants WORD typed. */
-bool fs_confirm(const char *question, const char *word);
 void fs_pause(void);
 
 /* ---- fs_wait.c ---- */

@@ -93,21 +93,6 @@ const struct config_node *fs_find_store(const struct cli_node *n, const char *na
 	return NULL;
 }
 
-bool fs_confirm(const char *question, const char *word)
-{
-	char line[256];
-
-	fflush(stdout);
-	print_error("%s Type %s to continue: ", question, word);
-	if (!fgets(line, sizeof(line), stdin))
-		line[0] = 0;
-	line[strcspn(line, "\r\n")] = 0;
-	if (!strcmp(line, word))
-		return true;
-	fprintf(stderr, "cfs fs: not confirmed, so nothing was done\n");
-	return false;
-}
-
 void fs_pause(void)
 {
 	nanosleep(&(struct timespec){ 0, FS_LOOK_MS * 1000000L }, NULL);

@@ -18,6 +18,7 @@
 #include "cli/fs/fs_spread.h"
 #include "cli/lib/integrity.h"
 #include "cli/lib/mounted.h"
+#include "cli/lib/removal.h"
 #include "cli/lib/units.h"
 #include "cluster/config/inode32.h"
 #include "cluster/config/junction.h"
@@ -445,13 +446,13 @@ static bool may_destroy(const struct cli_node *n, const struct fs_args *a, const
 	}
 	snprintf(question, sizeof(question), "%s %s. All its replicas will be deleted permanently.", fs->name, text);
 	/* The answer may have taken long. */
-	return fs_confirm(question, fs->name) && (a->force || may_destroy(n, &(struct fs_args){ .yes = true }, fs, path));
+	return cli_confirm("fs", question, fs->name) && (a->force || may_destroy(n, &(struct fs_args){ .yes = true }, fs, path));
 }
 
 /* Nothing is lost with it, so it need not be empty. */
 static bool may_unshare(const struct fs_args *a, const struct config_fs *fs)
 {
-	return a->yes || !isatty(STDIN_FILENO) || fs_confirm("The external filesystem will be "
+	return a->yes || !isatty(STDIN_FILENO) || cli_confirm("fs", "The external filesystem will be "
 		"unmounted on all nodes. Its files stay where they are.", fs->name);
 }
 
@@ -488,7 +489,7 @@ static int destroy_volume(const struct cli_node *n, const struct fs_args *a, con
 		print_error("cfs fs: %s is a data volume, and only --force destroys it. %s\n", fs->name, cost);
 		return 1;
 	}
-	if (!a->yes && isatty(STDIN_FILENO) && !fs_confirm(cost, fs->name))
+	if (!a->yes && isatty(STDIN_FILENO) && !cli_confirm("fs", cost, fs->name))
 		return 1;
 	r = cli_order(n, CMD_fs_destroy, &(struct cmd_fs_destroy){ fs->id });
 	if (r < 0)

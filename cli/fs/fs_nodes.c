@@ -241,11 +241,7 @@ static bool may_give_up(const struct cli_node *n, const struct fs_args *a, const
 		printf("  %zu of its %zu data volumes lose nothing.\n", nr_safe, nr_volumes);
 	if (!possible || a->yes)
 		return possible;
-	if (isatty(STDIN_FILENO))
-		return fs_confirm("If the node can still be started, start it instead: then nothing is lost.", node->name);
-	fflush(stdout);
-	print_error("cfs fs: nothing was done, because there is no terminal for the confirmation: --yes gives %s up\n", node->name);
-	return false;
+	return cli_confirm("fs", "If the node can still be started, start it instead: then nothing is lost.", node->name);
 }
 
 static bool waits_for_node(const struct placement *p, const struct config_fs *fs, const void *node)

@@ -12,6 +12,7 @@
 #include "cli/lib/reach.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
+#include "common/input.h"
 
 enum { ASK_MS = 6000, PAUSE_MS = 250, TRIES_BUSY = 12, TRIES = 40 };
 
@@ -112,4 +113,20 @@ int cli_remove_other(const char *verb, const char *name)
 	if (!status)
 		printf("%s (node %u) was removed from cluster %s.\n", node->name, node->id, n.id.cluster_name);
 	return status;
+}
+
+bool cli_confirm(const char *verb, const char *question, const char *word)
+{
+	char line[256];
+
+	fflush(stdout);
+	if (!isatty(STDIN_FILENO)) {
+		print_error("cfs %s: nothing was done, because there is no terminal for the confirmation: add --yes\n", verb);
+		return false;
+	}
+	print_error("%s%sType %s to continue: ", question, *question ? " " : "", word);
+	if (fgets(line, sizeof(line), stdin) && text_is(input_trim(input_of(line)), word))
+		return true;
+	print_error("cfs %s: not confirmed, so nothing was done\n", verb);
+	return false;
 }

@@ -11,6 +11,7 @@
 #include "cli/lib/cmd.h"
 #include "cli/lib/mount_point.h"
 #include "cli/lib/reach.h"
+#include "cli/lib/removal.h"
 #include "cli/recovery/recover_plan.h"
 #include "cluster/config/config_recover.h"
 #include "cluster/identity/recovery.h"
@@ -208,25 +209,6 @@ static bool mounts_can_continue(const struct recover_plan *plan, const struct re
 	return false;
 }
 
-static bool is_confirmed(const struct recover_plan *plan)
-{
-	char line[256], word[256];
-
-	if (!isatty(STDIN_FILENO)) {
-		print_error("cfs recover: nothing was done, because there is no terminal for the "
-			    "confirmation: --yes recovers without asking\n");
-		return false;
-	}
-	print_error("If the lost nodes can still be started, start them instead. Type %s to "
-		    "continue: ",
-		    plan->node.id.name);
-	if (fgets(line, sizeof(line), stdin) && sscanf(line, "%255s", word) == 1 &&
-	    !strcmp(word, plan->node.id.name))
-		return true;
-	print_error("cfs recover: not confirmed, so nothing was done\n");
-	return false;
-}
-
 /* ---- carrying it out ---- */
 
 static int finish(const char *state_dir)
@@ -269,7 +251,10 @@ static int recover(struct recover_plan *plan, const struct recover_args *args)
 	if (!mounts_can_continue(plan, args))
 		return 1;
 	/* Nodes may have returned while the question waited for its answer. */
-	if (!args->yes && (!is_confirmed(plan) || !quorum_is_gone(plan)))
+	if (!args->yes &&
+	    (!cli_confirm("recover", "If the lost nodes can still be started, start them instead.",
+			  plan->node.id.name) ||
+	     !quorum_is_gone(plan)))
 		return 1;
 	r = recovery_begin(state_dir, plan->recovered);
 	if (r < 0) {

@@ -8,6 +8,7 @@
 #include <sys/random.h>
 
 #include "cli/lib/args.h"
+#include "cli/lib/removal.h"
 #include "cli/lib/units.h"
 #include "cli/tier/tier.h"
 #include "cli/tier/tier_input.h"
@@ -176,7 +177,7 @@ static bool announce_claim(const struct cli_node *n, const struct config_tier *t
 	       grace_s ? "after the grace time of " : "at once",
 	       grace_s ? units_time(grace_s, time) : "",
 	       units_size(usages[t - n->config->tiers].garbage, size));
-	return grace_s || a->yes || tier_confirm(t);
+	return grace_s || a->yes || cli_confirm("tier", "", t->name);
 }
 
 static bool test_change(const struct cli_node *n, const struct config_tier *old,

@@ -148,20 +148,3 @@ const char *tier_input_read_credentials(struct tier_access *a, const char *path)
 }
 
 /* ---- confirmation ---- */
-
-bool tier_confirm(const struct config_tier *t)
-{
-	char line[256];
-
-	fflush(stdout);
-	if (!isatty(STDIN_FILENO)) {
-		print_error("cfs tier: nothing was done, because there is no terminal for the "
-			    "confirmation: add --yes\n");
-		return false;
-	}
-	print_error("Type %s to continue: ", t->name);
-	if (fgets(line, sizeof(line), stdin) && input_is(input_of(line), t->name))
-		return true;
-	print_error("cfs tier: not confirmed, so nothing was done\n");
-	return false;
-}

@@ -18,7 +18,5 @@ const char *tier_input_address(struct config_tier *t, const char *endpoint, cons
 const char *tier_input_credentials(struct tier_access *a, struct text input);
 /* The same from a file. "-" is standard input, where a terminal gets prompts. */
 const char *tier_input_read_credentials(struct tier_access *a, const char *path);
-/* Asks on the terminal for the name of T. False after saying why. */
-bool tier_confirm(const struct config_tier *t);
 
 #endif

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "cli/lib/bar.h"
+#include "cli/lib/removal.h"
 #include "cli/lib/units.h"
 #include "cli/status/tiers.h"
 #include "cli/tier/tier.h"
@@ -133,7 +134,7 @@ static bool announce(const struct cli_node *n, const struct config_tier *t,
 	printf("\nEarlier backups of state directories then lack that data. With --force the "
 	       "objects stay.\n");
 	fflush(stdout);
-	return a->yes || a->no_wait || !isatty(STDIN_FILENO) || tier_confirm(t);
+	return a->yes || a->no_wait || !isatty(STDIN_FILENO) || cli_confirm("tier", "", t->name);
 }
 
 /* After the removal the cluster has no credentials for another try. */

@@ -28,16 +28,17 @@ twins() # NODE COMMAND
 	ON_LIMIT=3000 on_node "$1" "${as_ordinary_user[@]}" "${twins_driver[@]}" "$2" "$seed" "${programs[@]}"
 }
 
-# The jobs that a drain names as unsafe finish before the next drain.
+# The jobs that a drain names as unsafe finish before the next drain. The driver reads the messages.
 drain_twins()
 {
 	local json round
+	local drain='set -o pipefail; { cfs drain --detached --json node1 2>&1 >&3 | tee -a /cluster/twins/drains >&2; } 3>&1'
 	for round in 1 2 3 4; do
 		step "drain $round"
-		if json=$(ON_LIMIT=3000 on_node node1 cfs drain --detached --json node1 </dev/null); then return; fi
+		if json=$(ON_LIMIT=3000 on_node node1 bash -c "$drain" </dev/null); then return; fi
 		twins node1 leave-out <<<"$json"
 	done
-	on_node node1 cfs drain --detached node1 </dev/null || fail "the drain does not succeed"
+	on_node node1 bash -c "$drain" </dev/null >/dev/null || fail "the drain does not succeed"
 }
 
 # What an orderly shutdown does before the power goes off.

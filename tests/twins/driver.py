@@ -22,12 +22,13 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from inputs import write_inputs
-from twin import DEADLINE_S, HERE, HOME, SLOW_STEPS, STEPS, Failure, Twin, wait_until
+from twin import DEADLINE_S, GATES, HERE, HOME, SLOW_STEPS, STEPS, Failure, Twin, wait_until
 
 AT_ONCE = 4
 ATTEMPTS = 3
 ROUTE = "node2", "node3", "node1"
 STEPS_PER_MOVE = 12
+SILENT_PERCENT = 95
 LAUNCHERS = {
     "nohup": 'nohup sh -c "$0" &',
     "setsid": 'setsid -f sh -c "$0"',
@@ -58,10 +59,22 @@ def for_each(twins, work):
     return outcomes
 
 
-def summarize(twins, outcomes):
+def is_silent_enough(moves: list[tuple[str, str]]) -> bool:
+    """MOVES has the name of each moved program, and what its move has said."""
+    noisy = [(name, said) for name, said in moves if said]
+    silent = len(moves) - len(noisy)
+    say(f"{silent} of {len(moves)} moves were silent")
+    for name, said in noisy:
+        say(f"  {name}: {said}")
+    return silent * 100 >= len(moves) * SILENT_PERCENT
+
+
+def summarize(twins, outcomes, moves):
     say(f"{len(twins)} ran")
     for outcome, names in sorted(outcomes.items()):
         say(f"{len(names)} {outcome}: {' '.join(names)}")
+    if not is_silent_enough(moves):
+        sys.exit(f"FAILED: fewer than {SILENT_PERCENT} % of the moves were silent")
     if "FAILED" in outcomes:
         sys.exit(1)
     if len(twins) >= 10 and len(outcomes.get("moved", [])) * 50 < len(twins) * 42:
@@ -88,19 +101,19 @@ def where(pid):
 
 
 def move_to(node, pid):
-    """Returns whether the process has moved, and what the command said. Like a user, it tries again if a dry run agrees."""
+    """Returns whether the process has moved, and what each attempt said. Like a user, it tries again if a dry run agrees."""
     source, messages = where(pid), []
     for _ in range(ATTEMPTS):
         status, said = migrate(pid, node)
         if status not in (0, 1) or (status and not said) or where(pid) != (source if status else node):
             raise Failure(f"it is on {where(pid)} after a move to {node} with the status {status}: {said}")
         if not status or migrate("--dry-run", pid, node)[0]:
-            return not status, "; ".join(filter(None, messages + [said]))
+            return not status, messages + [said]
         messages.append(f"{said} (a dry run does not predict this)")
-    return False, messages[-1]
+    return False, messages[-1:]
 
 
-def move_around(twin, chance):
+def move_around(twin, chance, moves):
     twin.run_undisturbed()
     twin.start()
     outcome, notes = "moved", []
@@ -112,7 +125,10 @@ def move_around(twin, chance):
             pid = (twin.gate / "pid").read_text().strip() or str(twin.process.pid)
             if where(pid) == node:
                 continue
-            has_moved, said = move_to(node, pid)
+            has_moved, messages = move_to(node, pid)
+            if has_moved:
+                moves.append((twin.name, messages[-1]))
+            said = "; ".join(filter(None, messages))
             notes.append(f"{'to' if has_moved else 'not to'} {node} at step {step}" + (f" [{said}]" if said else ""))
             outcome = outcome if has_moved else "refused"
         twin.finish()
@@ -126,7 +142,9 @@ def move_around(twin, chance):
 
 def move(twins, seed):
     furnish_home()
-    summarize(twins, for_each(twins, lambda twin: move_around(twin, random.Random(f"{seed} {twin.name}"))))
+    moves = []
+    outcomes = for_each(twins, lambda twin: move_around(twin, random.Random(f"{seed} {twin.name}"), moves))
+    summarize(twins, outcomes, moves)
 
 
 def has_ended(twin):
@@ -168,6 +186,12 @@ def program_of(process):
     return None
 
 
+def drained_moves() -> list[tuple[str, str]]:
+    """The moves in the output of the drains, which tests/lib/twins.sh has kept."""
+    found = re.findall(r"^  (\d+ .*) has moved to .*\n((?:    warning: .*\n)*)", (GATES / "drains").read_text(), re.M)
+    return [(name, " ".join(said.split())) for name, said in found]
+
+
 def leave_out(twins, _seed):
     reasons = {}
     for process in json.load(sys.stdin)["processes"]:
@@ -201,7 +225,10 @@ def finish_detached(twin):
 
 
 def finish(twins, _seed):
-    summarize(twins, for_each(twins, finish_detached))
+    outcomes, moves = for_each(twins, finish_detached), drained_moves()
+    summarize(twins, outcomes, moves)
+    if len(moves) < len(outcomes.get("moved", [])):
+        sys.exit("FAILED: the drains have not reported every move")
 
 
 def main(command, seed, *names):

@@ -71,6 +71,7 @@ nav:
       - Coherence: design/coherence.md
       - Quota: design/quota.md
       - Migration: design/migration.md
+      - Warnings of a move: design/warnings.md
       - TCP and UDP sockets: design/sockets.md
       - Addresses of jobs: design/addresses.md
       - Declared jobs: design/declared-jobs.md

@@ -10,6 +10,7 @@
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "migrate/client/order.h"
+#include "migrate/guest/warnings.h"
 
 #define WHERE_TIMEOUT_MS 10000
 
@@ -58,7 +59,7 @@ static void move_one(struct drain *d, json_t *process, const char *position)
 	const uint32_t pid = drain_number(process, "pid");
 	struct run_answer answer = { 0 };
 	const char *node;
-	char title[64];
+	char title[64], warning[MOVE_WARNING_MAX];
 	int r;
 
 	snprintf(title, sizeof(title), "%u (%s)", pid, position);
@@ -84,8 +85,8 @@ static void move_one(struct drain *d, json_t *process, const char *position)
 		printf(" has moved to %s (%s)\n", *node ? node : "another node", position);
 	else
 		printf(" has %s (%s)\n", r == -ESRCH ? "ended" : "not moved", position);
-	if (!r && *answer.reason)
-		printf("    warning: %s\n", ESCAPED_PATH(answer.reason));
+	for (const char *rest = answer.reason; !r && warnings_next(&rest, warning);)
+		printf("    warning: %s\n", ESCAPED_PATH(warning));
 	fflush(stdout);
 }
 

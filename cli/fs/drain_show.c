@@ -298,10 +298,5 @@ void drain_show_result(const struct drain *d)
 	show_all(d, "failed",
 		 d->is_dry ? "these processes cannot move, and end if it stops" :
 			     "these processes have not moved, and end if it stops");
-	if (drain_count(d, "moved") || drain_count(d, "movable") || drain_count(d, "away"))
-		printf("%s: warning: its pgrep, ps and kill find only the first process of a moved "
-		       "job, and none after a reboot, so a guard such as `pgrep x || x` starts a "
-		       "second copy: use globalview pgrep\n",
-		       d->node.name);
 	fflush(stdout);
 }

@@ -19,6 +19,7 @@
 #include "common/file_tree.h"
 #include "common/input.h"
 #include "migrate/client/order.h"
+#include "migrate/guest/warnings.h"
 #include "wire/snapshot.h"
 
 #define KEEP 5
@@ -78,6 +79,7 @@ static int save(struct msg_goto_req *req, const char *dir, bool is_first)
 {
 	const struct order_conf conf = { .verb = "checkpoint", .type = MSG_goto, .request = req,
 					 .level = req->files ? SNAPSHOT_LEVEL : 0 };
+	char warning[MOVE_WARNING_MAX];
 	struct run_answer answer;
 	int sock;
 
@@ -86,8 +88,8 @@ static int save(struct msg_goto_req *req, const char *dir, bool is_first)
 	if (sock < 0)
 		return answer.error;
 	close(sock);
-	if (is_first && *answer.reason)
-		print_error("cfs checkpoint: %u is saved, but after a restart %s\n", req->cpid, answer.reason);
+	for (const char *rest = answer.reason; is_first && warnings_next(&rest, warning);)
+		print_error("cfs checkpoint: %u is saved, but %s\n", req->cpid, warning);
 	return 0;
 }
 

@@ -11,9 +11,11 @@
 #include "cli/lib/json.h"
 #include "cli/process/goto.h"
 #include "cli/process/move_wait.h"
+#include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "migrate/client/order.h"
+#include "migrate/guest/warnings.h"
 #include "migrate/move/load.h"
 
 struct args {
@@ -64,10 +66,49 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	}
 }
 
+/* OUTCOME is "has moved" or "can move". A virtual machine's pause comes as the first warning. */
+static void print_warnings(const char *pid, const char *outcome, const char *warnings)
+{
+	char text[MOVE_WARNING_MAX];
+
+	while (warnings_next(&warnings, text))
+		print_error("cfs migrate: %s %s%s %s\n", pid, outcome,
+			    strncmp(text, VM_PAUSED, strlen(VM_PAUSED)) ? ", but" : ";", text);
+}
+
 /* ---- the outcome of a dry run ---- */
 
+/* A summary of A PROCESS AFTER A MOVE in cfs-proc(5). */
+static const struct difference {
+	const char *kind; /* of the dependency that brings it; NULL: any move does */
+	const char *text;
+} differences[] = {
+	{ NULL, "ps, pgrep and kill find its children only under globalview" },
+	{ NULL, "its killall, fuser and renice miss the processes outside its job" },
+	{ NULL, "its session id, its process group id and a signal's sender can change" },
+	{ NULL, "its usage counters, and the times that time(1) shows, start again" },
+	{ NULL, "epoll_wait and similar calls can return EINTR once" },
+	{ NULL, "its local files get new device numbers, so tar or du can miss a hard link" },
+	{ "directory", "it does not reach home's /dev/shm, System V objects or abstract sockets" },
+	{ "directory", "it sees the changes to directories at home up to a second late" },
+	{ "pipe", "its binary output can mix with that of other writers to the same pipe" },
+	{ "terminal", "it gets no SIGTTIN from its terminal, and can get SIGHUP twice" },
+	{ "socket", "its MPTCP listeners become TCP listeners" },
+};
+
+static bool may_apply(const struct difference *difference, const json_t *depends)
+{
+	const json_t *one;
+	size_t i;
+
+	json_array_foreach(depends, i, one)
+		if (difference->kind && field_is(one, "kind", difference->kind))
+			return true;
+	return !difference->kind;
+}
+
 static void print_dry_run(const char *pid, const char *node, const struct move_wait *w,
-			  const char *warning)
+			  const char *warnings)
 {
 	const json_t *one;
 	size_t i;
@@ -77,9 +118,12 @@ static void print_dry_run(const char *pid, const char *node, const struct move_w
 		printf("  will depend on %s: %s%s%s\n", field_text(one, "node"),
 		       field_text(one, "kind"), *field_text(one, "detail") ? ", " : "",
 		       field_text(one, "detail"));
+	puts("  these differences may apply (see A PROCESS AFTER A MOVE in cfs-proc(5)):");
+	for (i = 0; i < ARRAY_LEN(differences); i++)
+		if (may_apply(&differences[i], w->depends))
+			printf("    %s\n", differences[i].text);
 	fflush(stdout);
-	if (*warning)
-		print_error("cfs migrate: %s can move, but %s\n", pid, warning);
+	print_warnings(pid, "can move", warnings);
 	if (w->lacks_depends)
 		print_error("cfs migrate: a node runs an older version of CFS, which cannot list "
 			    "what the process would depend on\n");
@@ -162,10 +206,8 @@ static int migrate_one(const struct args *a, int index, uint32_t pid, json_t *re
 	else if (!answer.error && move_wait_was_interrupted())
 		print_error("cfs migrate: it was too late to cancel: %u has moved to %s\n", pid,
 			    a->node);
-	else if (!answer.error && !strncmp(answer.reason, VM_PAUSED, strlen(VM_PAUSED)))
-		print_error("cfs migrate: %u has moved; %s\n", pid, answer.reason);
-	else if (!answer.error && *answer.reason)
-		print_error("cfs migrate: %u has moved, but %s\n", pid, answer.reason);
+	if (!answer.error && !is_dry)
+		print_warnings(a->pids[index], "has moved", answer.reason);
 	if (!answer.error && *answer.drained_node)
 		print_error("cfs migrate: warning: %s " DRAINED_WARNING "\n", answer.drained_node);
 	json_decref(w.line);

@@ -18,6 +18,7 @@
 #include "common/file.h"
 #include "common/unix.h"
 #include "migrate/deputy/stub.h"
+#include "migrate/guest/warnings.h"
 #include "migrate/job/message_file.h"
 #include "migrate/job/spec.h"
 
@@ -152,6 +153,7 @@ int order_ask(const struct order_conf *c, struct run_answer *ret_answer)
 
 int order_job(const struct order_conf *c)
 {
+	char warning[MOVE_WARNING_MAX];
 	struct run_answer a;
 	int sock = order_ask(c, &a);
 
@@ -161,8 +163,8 @@ int order_job(const struct order_conf *c)
 		fprintf(stderr, "%u\n", a.cpid);
 	if (c->show_addresses)
 		print_error("cfs %s: the job has the address %s\n", c->verb, a.reason);
-	if (c->type == MSG_job_load && *a.reason)
-		print_error("cfs %s: warning: %s\n", c->verb, a.reason);
+	for (const char *rest = a.reason; c->type == MSG_job_load && warnings_next(&rest, warning);)
+		print_error("cfs %s: warning: %s\n", c->verb, warning);
 	if (c->local_cwd && *a.other_node)
 		print_error("cfs %s: warning: %s is local to each node, and the job uses that of %s; to share files, work in /cluster\n",
 			    c->verb, c->local_cwd, a.other_node);

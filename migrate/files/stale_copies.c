@@ -51,9 +51,8 @@ void stale_copies_describe(struct private_file *files, char *ret_text, size_t si
 		snprintf(more, sizeof(more), " and %u more", names.nr - NAMED_MAX);
 	*ret_text = 0;
 	if (names.nr)
-		format_line(
-			ret_text, size,
-			"it works on copies of its local files (%s%s), so it and other programs "
-			"do not see each other's changes: keep shared files in /cluster",
-			names.text, more);
+		format_line(ret_text, size,
+			    "it works on copies of its local files (%s%s), which other programs do "
+			    "not see: keep shared files in /cluster",
+			    names.text, more);
 }

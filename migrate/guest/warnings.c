@@ -24,22 +24,14 @@ bool warnings_add(char all[MOVE_WARNINGS_MAX], const char *warning)
 	return fits;
 }
 
-static bool is_at_separator(const char *text)
+bool warnings_next(const char **rest, char ret_warning[MOVE_WARNING_MAX])
 {
-	return !strncmp(text, SEPARATOR, strlen(SEPARATOR));
-}
+	const char *text = *rest, *end = strstr(text, SEPARATOR);
+	size_t len = strnlen(text, MOVE_WARNING_MAX - 1);
 
-bool warnings_next_part(const char **rest, char ret_part[MOVE_WARNINGS_PART])
-{
-	const char *text = *rest;
-	const size_t most = strnlen(text, MOVE_WARNINGS_PART - 1);
-	size_t len = most;
-
-	while (len && text[len] && !is_at_separator(text + len))
-		len--;
-	if (!len)
-		len = most;
-	snprintf(ret_part, MOVE_WARNINGS_PART, "%.*s", (int)len, text);
-	*rest = text + len + (is_at_separator(text + len) ? strlen(SEPARATOR) : 0);
-	return len > 0;
+	if (end && end < text + len)
+		len = (size_t)(end - text);
+	snprintf(ret_warning, MOVE_WARNING_MAX, "%.*s", (int)len, text);
+	*rest = text + len == end ? end + strlen(SEPARATOR) : text + len;
+	return *text;
 }

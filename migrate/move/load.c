@@ -36,7 +36,6 @@
 #include "migrate/move/load.h"
 #include "migrate/move/load_vm.h"
 #include "migrate/process/cpu.h"
-#include "migrate/process/ipc.h"
 #include "migrate/process/rights.h"
 #include "migrate/dump/saved_dir_restore.h"
 #include "migrate/job/spec.h"
@@ -357,20 +356,15 @@ static int find_warnings(struct load *l)
 {
 	_cleanup_close_ int images = open(l->images_path, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	_cleanup_base_ struct private_base base = { .fd = -1 };
-	_cleanup_free_ char *copies = NULL, *held = NULL;
+	_cleanup_free_ char *copies = NULL;
 	int r = private_base_open(images, &base);
-	size_t used, len;
+	size_t len;
 
 	/* An older version has left only the base, which lacks what a job has made in its overlay. */
 	if (file_load(l->images_path, SAVED_COPIES, sizeof(l->warning), &copies, &len))
 		stale_copies_describe(base.files, l->warning, sizeof(l->warning));
 	else
 		format_line(l->warning, sizeof(l->warning), "%.*s", (int)len, copies);
-	used = strlen(l->warning);
-	if (!file_load(l->images_path, SAVED_HELD_ID, IPC_HELD_MAX, &held, &len))
-		format_line(l->warning + used, sizeof(l->warning) - used,
-			    "%sif it used %.*s, which was not saved, that id can name another object now: see ipcs(1)", used ? "; " : "",
-			    (int)len, held);
 	return r;
 }
 

@@ -148,14 +148,14 @@ static void write_away(struct source *s)
 static void act_kill(struct source *s)
 {
 	struct guest *g = its_guest(s);
-	char part[MOVE_WARNINGS_PART];
+	char warning[MOVE_WARNING_MAX];
 
 	record_each_proc(&s->rec, robust_lists_clear);
 	transfers_committed(s);
 	source_tell_kept_warnings(s);
 	/* A writer of `goto` and the balancer get no output. */
-	for (const char *rest = s->reason; !s->error && warnings_next_part(&rest, part);)
-		log_warn("migrate", "pid %u has moved, but %s", s->p.cpid, part);
+	for (const char *rest = s->reason; !s->error && warnings_next(&rest, warning);)
+		log_warn("migrate", "pid %u has moved, but %s", s->p.cpid, warning);
 	if (s->pids)
 		write_away(s);
 	tell_job(s, JOB_LEFT);

@@ -509,7 +509,7 @@ static void warn_of_other_version(void *ctx, uint32_t nr)
 	if (v->how & (OFFER_EXTERNAL | OFFER_STAND_IN) || s->files->has_warned)
 		return;
 	s->files->has_warned = true;
-	source_warn(s, "%s has another version of %s, so programs and plugins that it loads later may differ too",
+	source_warn(s, "%s has another version of %s, which the programs that it starts will use: install the same version there",
 		    service_node_name(s->svc, s->p.target), v->name);
 }
 

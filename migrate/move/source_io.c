@@ -29,7 +29,6 @@
 #include "migrate/plan/plan.h"
 #include "migrate/guest/jobctl.h"
 #include "migrate/process/cgroup.h"
-#include "migrate/process/own_programs.h"
 #include "migrate/move/source_internal.h"
 #include "migrate/job/spec.h"
 #include "migrate/dump/timers_dump.h"
@@ -49,45 +48,8 @@ static void prepared(struct source *s)
 	source_stage_run(s, SOURCE_STAGE_QUIESCE, quiesced);
 }
 
-/* Ancestors usually wait for the tree. */
-static bool may_write_meanwhile(const struct source *s, pid_t pid)
-{
-	char exe[PATH_MAX];
-
-	if (tree_has(&s->tree, pid) || proc_exe(pid, exe, sizeof(exe)) || own_programs_have(basename(exe)))
-		return false;
-	for (pid_t up = tree_parent(s->p.root); up > 0; up = tree_parent(up))
-		if (up == pid)
-			return false;
-	for (pid_t up = tree_parent(pid); up > 0; up = tree_parent(up))
-		if (up == s->p.root)
-			return false; /* born since the plan */
-	return true;
-}
-
-/* The relay cannot see where a write ended (stream_cut.h), nor whether the output will be text. */
-static void warn_of_other_writer(struct source *s)
-{
-	_cleanup_dir_ DIR *proc = NULL;
-	char ours[32], theirs[32];
-
-	if (s->whole && s->p.guest)
-		return;
-	if (s->error || !text_file_read_link(PROC_PATH("%d/fd/1", s->p.root), ours, sizeof(ours)) || strncmp(ours, "pipe:", 5))
-		return;
-	proc = opendir("/proc");
-	DIR_FOREACH_NUMBER(proc, pid) {
-		if (!text_file_read_link(PROC_PATH("%d/fd/1", pid), theirs, sizeof(theirs)) || strcmp(ours, theirs) ||
-		    !may_write_meanwhile(s, pid))
-			continue;
-		source_warn(s, "process %d writes to the same pipe. Lines stay whole, but binary records can be mixed: give each writer of those its own output", pid);
-		return;
-	}
-}
-
 static void compared(struct source *s)
 {
-	warn_of_other_writer(s);
 	s->compared_at = uv_hrtime();
 	if (s->p.dry)
 		source_feed(s, SOURCE_REFUSED);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Programs that remember the device number of a file, and compare it later. The kernel does not
- * show this, so they are known by their names and options. Pure.
+ * Programs whose result a new device number is sure to change, so that their move is refused. The
+ * kernel does not show this, so they are known by their names and options. Pure.
  */
 #ifndef CFS_MIGRATE_PLAN_DEVICE_USERS_H
 #define CFS_MIGRATE_PLAN_DEVICE_USERS_H
@@ -12,14 +12,13 @@
 struct device_user {
 	const char *programs; /* with commas; NULL: any program that has one of the WORDS */
 	const char *letters; /* short options; NULL: none */
-	const char *words; /* other arguments, with commas; NULL: none. Neither: any arguments */
+	const char *words; /* other arguments, with commas */
 	bool is_inverse; /* it is harmed unless it has one of these options */
-	bool is_certain; /* a new number changes its result; false: only with some files */
 	bool walks; /* through directories; false: it compares only the files that it has open */
-	const char *harm; /* continues "... would" or "... may"; NULL: it compares no numbers */
+	const char *harm; /* continues "... would" */
 };
 
-/* CMDLINE is as in /proc: LEN bytes, and a NUL after each argument. NULL: an unknown program. */
+/* CMDLINE is as in /proc: LEN bytes, and a NUL after each argument. NULL: no harm is known. */
 const struct device_user *device_user_find(const char *program, const char *cmdline, size_t len);
 
 #endif

@@ -21,6 +21,7 @@
 #include "migrate/process/cgroup.h"
 #include "migrate/process/goto_file.h"
 #include "migrate/process/limits.h"
+#include "migrate/process/own_programs.h"
 #include "migrate/process/segment.h"
 
 #define VFORK_TRIES 20
@@ -230,11 +231,15 @@ static bool is_kernel_thread(pid_t pid)
 	return !proc_stat_read(pid, &st) && st.flags & PF_KTHREAD;
 }
 
+static bool is_daemon(const char *program)
+{
+	return !strcmp(program, "criu") || (own_programs_have(program) && strcmp(program, "cfs"));
+}
+
 /* True when it is worth looking further. */
 static bool check_what(struct checker *c, pid_t pid)
 {
-	static const char *const ours[] = { "cfsd", "cfs-migrated", "cfs-job", "cfs-deputy", "cfs-forward", "cfs-holder", "cfs-home", "cfs-unix", "mount.fuse.cfs", "criu" };
-	char link[4096], *base;
+	char link[4096];
 
 	if (pid == 1) {
 		reasons_add(c->reasons, "init process 1 belongs to its node");
@@ -245,16 +250,14 @@ static bool check_what(struct checker *c, pid_t pid)
 			reasons_add(c->reasons, "kernel-thread %d", pid);
 		return false;
 	}
-	base = strrchr(link, '/');
 	if (tree_is_stub(pid)) {
 		reasons_add(c->reasons, "stub %d: the process itself runs on another node", pid);
 		return false;
 	}
-	for (size_t i = 0; base && i < sizeof(ours) / sizeof(ours[0]); i++)
-		if (!strcmp(base + 1, ours[i])) {
-			reasons_add(c->reasons, "daemon %d is %s, a part of its node", pid, ours[i]);
-			return false;
-		}
+	if (is_daemon(basename(link))) {
+		reasons_add(c->reasons, "daemon %d is %s, a part of its node", pid, basename(link));
+		return false;
+	}
 	if (text_file_read_link(PROC_PATH("%d/root", pid), link, sizeof(link)) && strcmp(link, "/"))
 		reasons_add(c->reasons, "chroot of %d %s", pid, link);
 	text_file_read_link(PROC_PATH("%d/cwd", pid), link, sizeof(link));

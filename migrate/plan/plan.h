@@ -161,8 +161,6 @@ void objects_check_ptys(struct objects *o, pid_t root, uint64_t tty, struct reas
 void objects_check_stopped_ptys(const struct objects *o, struct reasons *reasons);
 /* The number of a pseudo-terminal of TREE that has unread lines, or -1. A zero byte in them would become an end of file. Blocking. */
 int plan_pty_with_lines(const struct tree *tree);
-/* The same for one that is full, which hides a stop, or, unless ONLY_FULL, stopped. */
-int plan_pty_without_output(const struct tree *tree, bool only_full);
 
 #define PLAN_MOUNTS_MAX 64
 

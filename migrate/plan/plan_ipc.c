@@ -52,11 +52,6 @@ bool ipc_may_use(const struct ipc_process *p, const struct ipc_object *o)
 	       o->changed_s >= p->since_s;
 }
 
-bool ipc_may_hold(const struct ipc_process *p, const struct ipc_object *o)
-{
-	return p->calls & (1u << o->kind | IPC_CALLS_UNKNOWN) && has_access(&p->rights, &o->perm);
-}
-
 static bool is_waiting_for(const struct thread_call *call, const struct ipc_object *o)
 {
 	if ((int)call->args[0] != o->id)
@@ -227,48 +222,6 @@ int plan_ipc_check(const struct plan_conf *conf, const struct tree *tree, struct
 		check_uses(tree, is_isolated ? 0 : start_of(&tree->procs[0]), &objects, reasons);
 	free(objects.v);
 	return r;
-}
-
-static const struct ipc_object *find_held(pid_t pid, const struct ipc_objects *objects,
-					  struct segments *attached)
-{
-	struct ipc_process p = { .calls = ~0u };
-	bool is_scanned = false;
-
-	if (rights_of(pid, &p.rights))
-		return NULL;
-	for (const struct ipc_object *o = objects->v; o < objects->v + objects->nr; o++) {
-		if (!ipc_may_hold(&p, o) ||
-		    (o->kind == IPC_KIND_SHM && segments_find(attached, o->id)))
-			continue;
-		if (!is_scanned)
-			p.calls = ipc_calls_of_process(pid);
-		is_scanned = true;
-		if (ipc_may_hold(&p, o))
-			return o;
-	}
-	return NULL;
-}
-
-void ipc_find_held(const struct tree *tree, char ret_object[IPC_HELD_MAX])
-{
-	static const char *const kinds[] = {
-		[IPC_KIND_MSG] = "queue",
-		[IPC_KIND_SEM] = "semaphore",
-		[IPC_KIND_SHM] = "segment",
-	};
-	_cleanup_free_ struct segments *attached = calloc(1, sizeof(*attached));
-	struct ipc_objects objects = { 0 };
-	const struct ipc_object *o = NULL;
-
-	if (attached && !ipc_list(tree, false, &objects) && objects.has_attached)
-		segments_of(tree, attached);
-	for (size_t i = 0; i < tree->nr && objects.nr && !o; i++)
-		o = find_held(tree->procs[i].pid, &objects, attached);
-	*ret_object = 0;
-	if (o)
-		snprintf(ret_object, IPC_HELD_MAX, "System V %s %d", kinds[o->kind], o->id);
-	free(objects.v);
 }
 
 bool plan_is_posix_queue(const struct held *fd)

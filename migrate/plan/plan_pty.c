@@ -155,37 +155,6 @@ void objects_check_stopped_ptys(const struct objects *o, struct reasons *reasons
 	}
 }
 
-/* A full slave takes no output either way, so is_stopped() cannot tell. */
-static bool is_full(const struct held *h)
-{
-	_cleanup_close_ int master = held_dup(h), slave = ioctl(master, TIOCGPTPEER, O_WRONLY | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
-
-	return slave >= 0 && unread_bytes(master) >= LDISC_MAX && !poll(&(struct pollfd){ .fd = slave, .events = POLLOUT }, 1, STOP_LOOK_MS);
-}
-
-struct stop_search {
-	bool only_full;
-	unsigned pty;
-};
-
-static int may_be_stopped(void *ctx, const struct held *h)
-{
-	struct stop_search *s = ctx;
-
-	s->pty = h->pty;
-	return held_is_master(h) && (is_full(h) || (!s->only_full && is_stopped(h)));
-}
-
-int plan_pty_without_output(const struct tree *tree, bool only_full)
-{
-	struct stop_search s = { .only_full = only_full };
-
-	for (size_t i = 0; i < tree->nr; i++)
-		if (held_fds_cached(tree->procs[i].pid, may_be_stopped, &s) > 0)
-			return (int)s.pty;
-	return -1;
-}
-
 struct line_search {
 	const struct tree *tree;
 	unsigned pty;

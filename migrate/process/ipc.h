@@ -3,7 +3,7 @@
  * System V objects and POSIX message queues belong to an IPC namespace. Only attached segments move
  * (segment.h). A process knows any other System V object only as a number in its memory, so the
  * plan has to go by evidence of use (plan_ipc.c). Where that misses a use, the job's own namespace
- * (job_ipc.h) makes the call fail, until the job creates an object with that id. So the move warns.
+ * (job_ipc.h) makes the call fail, until the job creates an object with that id.
  */
 #ifndef CFS_MIGRATE_IPC_H
 #define CFS_MIGRATE_IPC_H
@@ -43,11 +43,10 @@ int ipc_list(const struct tree *tree, bool with_posix_queues, struct ipc_objects
  */
 int ipc_run(pid_t where, int (*fn)(void *ctx), void *ctx);
 
-/* Which calls a program may have made. The first three are bits by enum ipc_kind. */
+/* Which calls a program may have made. The first two are bits by enum ipc_kind. */
 enum ipc_calls {
 	IPC_CALLS_MSG = 1 << IPC_KIND_MSG,
 	IPC_CALLS_SEM = 1 << IPC_KIND_SEM,
-	IPC_CALLS_SHM = 1 << IPC_KIND_SHM, /* also if a library only offers the call */
 	IPC_CALLS_UNKNOWN = 1 << 3, /* its symbols do not tell, as of a static program */
 };
 
@@ -71,11 +70,5 @@ struct ipc_process {
 
 /* plan_ipc.c: might the process know the id, although the kernel has no record of that? Pure. */
 bool ipc_may_use(const struct ipc_process *p, const struct ipc_object *o);
-/* Is that at least possible? Too weak for a refusal, as it holds for most interpreters. Pure. */
-bool ipc_may_hold(const struct ipc_process *p, const struct ipc_object *o);
-
-#define IPC_HELD_MAX 64
-/* Describes an object of this node that stays behind, and whose id TREE may hold; "": none. */
-void ipc_find_held(const struct tree *tree, char ret_object[IPC_HELD_MAX]);
 
 #endif

@@ -45,8 +45,6 @@ unsigned ipc_calls_of_file(int fd, const struct ipc_mapping *at)
 		return IPC_CALLS_UNKNOWN;
 	for (size_t i = 0; i < ARRAY_LEN(functions); i++)
 		calls |= calls_of_import(&e, at, functions[i].name, functions[i].calls);
-	if (!(calls & IPC_CALLS_UNKNOWN) && calls_of_import(&e, at, "shmget", IPC_CALLS_SHM))
-		calls |= IPC_CALLS_SHM;
 	return calls;
 }
 

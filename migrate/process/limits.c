@@ -238,28 +238,6 @@ const char *limits_forbid_fork(pid_t pid)
 	return NULL;
 }
 
-/* A group without the controller has the processors of the one above it. */
-static bool read_cpuset(pid_t pid, char *ret_list, size_t size)
-{
-	char top[CGROUP_PATH_MAX], at[CGROUP_PATH_MAX];
-
-	if (cgroup_top(top) || cgroup_of(pid, at))
-		return false;
-	while (!text_file_read(PATH_JOIN(at, "cpuset.cpus.effective"), ret_list, size))
-		if (!go_up(top, at))
-			return false;
-	return true;
-}
-
-bool limits_have_cpuset(pid_t pid)
-{
-	char its[256], ours[256];
-
-	if (read_cpuset(pid, its, sizeof(its)) && read_cpuset(getpid(), ours, sizeof(ours)))
-		return strcmp(its, ours) != 0;
-	return limits_v1_has_cpuset(pid);
-}
-
 bool limits_have_disk(const char *top, const char *dir)
 {
 	char at[PATH_LEN], line[64];

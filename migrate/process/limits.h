@@ -24,8 +24,6 @@ int cgroup_limits(pid_t pid, char ret_text[LIMITS_LEN]);
 pid_t limits_find_sharer(pid_t root, char ret_name[LIMIT_NAME_LEN]);
 /* The name of a limit on processes that PID has reached, or NULL. Blocking. */
 const char *limits_forbid_fork(pid_t pid);
-/* Does a cpuset give PID other processors than the caller? */
-bool limits_have_cpuset(pid_t pid);
 /* One of them has a limit for a disk (io.max): that says nothing about the disks of another node. */
 bool limits_have_disk(const char *top, const char *dir);
 /* Puts the limit NAME into TEXT, unless that has a lower one. PERIOD is 1 except for cpu.max. */

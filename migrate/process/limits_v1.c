@@ -109,16 +109,6 @@ static bool find_groups(pid_t pid, const struct limit *l, char dir[PATH_MAX], ch
 	return find_group(pid, l, dir) && find_group(getpid(), l, own);
 }
 
-bool limits_v1_has_cpuset(pid_t pid)
-{
-	static const struct limit l = { .controller = "cpuset", .file = "cpuset.effective_cpus" };
-	char dir[PATH_MAX], own[PATH_MAX], its[256], ours[256];
-
-	return find_groups(pid, &l, dir, own) &&
-	       text_file_read(PATH_JOIN(dir, l.file), its, sizeof(its)) &&
-	       text_file_read(PATH_JOIN(own, l.file), ours, sizeof(ours)) && strcmp(its, ours) != 0;
-}
-
 bool limits_v1_has_others(pid_t pid)
 {
 	static const struct limit others[] = {

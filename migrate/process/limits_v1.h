@@ -19,8 +19,6 @@
 bool limits_v1_read(pid_t pid, const char *name, uint64_t *ret_amount, uint64_t *ret_period);
 /* The group that has that limit. */
 bool limits_v1_find(pid_t pid, const char *name, char ret_dir[PATH_MAX], uint64_t *ret_amount);
-/* True if PID's cpuset has other processors than the caller's. */
-bool limits_v1_has_cpuset(pid_t pid);
 /* True if PID's groups limit swap or a disk. Such a limit does not move. */
 bool limits_v1_has_others(pid_t pid);
 /* Puts PID into the job's group for the limit NAME. 0; -ENOENT: the node has no such controller. */

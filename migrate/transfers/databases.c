@@ -33,7 +33,7 @@ bool databases_is_one(const struct held *fd)
 	return own >= 0 && private_has(own, 0, "SQLite format 3", 16);
 }
 
-static int names_sqlite(void *ctx, const struct held *h)
+static int is_sqlite_library(void *ctx, const struct held *h)
 {
 	(void)ctx;
 	return strstr(basename(h->link), "sqlite") != NULL;
@@ -41,9 +41,9 @@ static int names_sqlite(void *ctx, const struct held *h)
 
 bool databases_may_become_one(const struct held *fd)
 {
-	return S_ISREG(fd->mode) && !fd->size && (fd->flags & O_ACCMODE) == O_RDWR &&
-	       (strstr(basename(fd->link), ".db") || names_sqlite(NULL, fd) ||
-		held_maps(fd->pid, names_sqlite, NULL) > 0);
+	return S_ISREG(fd->mode) && !fd->size && fd->nlink && fd->fd > STDERR_FILENO &&
+	       (fd->flags & (O_ACCMODE | O_APPEND)) == O_RDWR &&
+	       held_maps(fd->pid, is_sqlite_library, NULL) > 0;
 }
 
 int databases_load(struct databases *d, int dir)

@@ -22,7 +22,7 @@ struct databases {
 
 /* Is FD an SQLite database, or the index of one in WAL mode? */
 bool databases_is_one(const struct held *fd);
-/* An empty database has no header yet. This goes by its name and the process's libraries. */
+/* An empty database has no header yet. Is FD an empty file of a process that has loaded SQLite? */
 bool databases_may_become_one(const struct held *fd);
 /* From the images or the layers DIR, which may be -1. A missing file is an empty list. 0 or -errno.
  */

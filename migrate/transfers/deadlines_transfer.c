@@ -51,21 +51,6 @@ static int find_entries(const struct tree *tree, struct entries *all)
 	return r;
 }
 
-static void check(struct source *s)
-{
-	struct entries all = { 0 };
-
-	if (!transfer_is_understood(s, TRANSFER_deadlines) && !find_entries(&s->tree, &all) &&
-	    all.nr)
-		source_warn(
-			s,
-			"the timerfd %u of process %u can expire a second late, because %s runs "
-			"an older version of CFS: upgrade that node",
-			get_le32(all.v->fd), get_le32(all.v->nspid),
-			service_node_name(s->svc, s->p.target));
-	free(all.v);
-}
-
 static void save(struct source *s)
 {
 	struct entries all = { 0 };
@@ -106,7 +91,6 @@ static void restore(struct target *t)
 
 const struct transfer deadlines_transfer = {
 	.skips = SKIP_VMS | SKIP_EPOCHS,
-	.source_stage[SOURCE_STAGE_CHECK] = check,
 	.source_stage[SOURCE_STAGE_DUMPED] = save,
 	.target_stage[TARGET_STAGE_RESTORED] = restore,
 };

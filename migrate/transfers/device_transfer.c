@@ -22,7 +22,6 @@
 
 #define TIMEOUT_MS 10000
 #define CMDLINE_MAX 65536
-#define UNKNOWN_USER "%.200s gets a new device number, which matters if %s compares it"
 
 struct state {
 	char *target_mounts; /* the reply to move_devices; NULL: the target is too old to say */
@@ -148,44 +147,6 @@ static const char *find_changing(struct look *l, pid_t pid, const struct device_
 	return l->directory[0] && !keeps_number(l, l->directory) ? l->directory : NULL;
 }
 
-struct unknown {
-	struct look *look;
-	const char *name;
-};
-
-static int warn_if_local(void *ctx, const struct held *h)
-{
-	const struct unknown *u = ctx;
-	struct look *l = u->look;
-
-	if ((h->kind != HELD_CWD && (h->kind != HELD_FD || h->fd <= STDERR_FILENO)) ||
-	    !plan_stays_at_home(&l->devs, h))
-		return 0;
-	format_line(l->warning, sizeof(l->warning), UNKNOWN_USER, h->link, u->name);
-	return 1;
-}
-
-/* Nothing shows whether a program has remembered a number, so any use of local files counts. */
-static void check_unknown(struct look *l, pid_t pid, const char *name, const char *cmdline,
-			  size_t len)
-{
-	const struct device_user *user;
-	char exe[PATH_MAX];
-	struct unknown u = { l, name };
-
-	if (l->directory[0]) { /* It may be in the middle of a tree. */
-		format_line(l->warning, sizeof(l->warning), UNKNOWN_USER, l->directory, name);
-		return;
-	}
-	if (!text_file_read_link(PROC_PATH("%d/exe", pid), exe, sizeof(exe)))
-		return;
-	user = device_user_find(basename(exe), cmdline, len);
-	if (user && !user->harm)
-		return;
-	if (!held_paths(pid, warn_if_local, &u))
-		held_fds(pid, warn_if_local, &u);
-}
-
 static void check_program(struct look *l, pid_t pid)
 {
 	_cleanup_free_ char *cmdline = malloc(CMDLINE_MAX);
@@ -200,23 +161,17 @@ static void check_program(struct look *l, pid_t pid)
 		return;
 	name[strcspn(name, "\n")] = 0;
 	user = device_user_find(name, cmdline, len);
+	if (!user)
+		return;
 	l->has_directory = false;
 	l->directory[0] = l->file[0] = 0;
 	held_fds(pid, note_open_file, l);
-	if (!user || !user->harm) {
-		if (!l->warning[0])
-			check_unknown(l, pid, name, cmdline, len);
-		return;
-	}
 	path = find_changing(l, pid, user, cmdline, len);
-	if (path && user->is_certain)
+	if (path)
 		reasons_add(l->reasons,
 			    "device-number of %d %s changes in the move, so %s would %s: try again "
 			    "when it has ended",
 			    pid, path, name, user->harm);
-	else if (path)
-		format_line(l->warning, sizeof(l->warning),
-			    "its files get new device numbers, so %s may %s", name, user->harm);
 }
 
 /* ---- SQLite ---- */
@@ -234,8 +189,8 @@ static int check_database(void *ctx, const struct held *fd)
 	if (l->s->p.kind == SOURCE_MOVE && databases_may_become_one(fd) &&
 	    !keeps_number(l, fd->link))
 		format_line(l->warning, sizeof(l->warning),
-			    "if the empty %.200s is an SQLite database, a second connection could "
-			    "damage it",
+			    "SQLite cannot lock the empty file %.200s against a second connection: "
+			    "let the program close it before it opens another",
 			    fd->link);
 	if (!databases_is_one(fd))
 		return 0;

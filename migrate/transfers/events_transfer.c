@@ -74,14 +74,14 @@ static void before_move(struct source *s)
 static void publish_warnings(struct source *s)
 {
 	const char *text = s->reason;
-	char part[MOVE_WARNINGS_PART];
+	char warning[MOVE_WARNING_MAX];
 	struct event_draft d;
 
 	if (!strncmp(text, VM_PAUSED, strlen(VM_PAUSED)))
-		text = strstr(text, "; ") ? strstr(text, "; ") + strlen("; ") : "";
-	while (warnings_next_part(&text, part)) {
+		warnings_next(&text, warning); /* This one is the result. */
+	while (warnings_next(&text, warning)) {
 		begin(s, EVENT_MOVE_WARNING, &d);
-		event_add(&d, "reason", part);
+		event_add(&d, "reason", warning);
 		events_record(s->svc, &d);
 	}
 }

@@ -41,11 +41,12 @@ static void warn_of_lost_limits(struct source *s, pid_t pid)
 	struct rlimit limits[RLIM_NLIMITS];
 
 	if (rlimits_read(pid, limits) && limits[RLIMIT_CPU].rlim_cur != RLIM_INFINITY)
-		source_warn(s, "its limit of processor time (ulimit -t) starts again");
+		source_warn(s, "its limit of processor time (ulimit -t) starts again: lower it "
+			       "with prlimit on its new node");
 	/* Some kernels report the default as best effort. */
 	if (priority > 0 && IOPRIO_PRIO_CLASS(priority) != IOPRIO_CLASS_NONE &&
 	    priority != IOPRIO_PRIO_VALUE(IOPRIO_CLASS_BE, IOPRIO_NORM))
-		source_warn(s, "it loses its I/O priority (ionice)");
+		source_warn(s, "it loses its I/O priority: run ionice again on its new node");
 }
 
 static void check(struct source *s)
@@ -57,10 +58,8 @@ static void check(struct source *s)
 	for (size_t i = 0; i < s->tree.nr && s->p.kind == SOURCE_MOVE; i++)
 		warn_of_lost_limits(s, s->tree.procs[i].pid);
 	if (s->p.kind == SOURCE_MOVE && limits_v1_has_others(s->p.root))
-		source_warn(s, "it loses its limits on swap or disks of cgroup v1");
-	if (s->p.kind == SOURCE_MOVE && !s->whole && limits_have_cpuset(s->p.root))
-		source_warn(s, "its cpuset becomes an affinity, which it can widen: let it bind "
-			       "threads only to processors that it has");
+		source_warn(s, "it loses its limits on swap or disks of cgroup v1: set them "
+			       "again on its new node");
 	if (!transfer_is_at_target(s, TRANSFER_rlimit))
 		return;
 	for (size_t i = 0; i < s->tree.nr; i++)
@@ -82,9 +81,8 @@ static void warn_of_budgets(struct source *s, struct reasons *reasons)
 	(void)reasons;
 	if (other && !tree_proc_read(other, &p))
 		snprintf(text, sizeof(text),
-			 "it no longer shares its cgroup's %s with process %d, so together they "
-			 "can use "
-			 "twice as much: move a parent of both, or give each its own limit",
+			 "it no longer shares its cgroup's %s with process %d, so each gets the "
+			 "whole amount: move a parent of both",
 			 name, p.nspid);
 	/* The stub must fork the group watcher (deputy_signals.h). */
 	if (reached)

@@ -3,8 +3,6 @@
  * Carries the System V segments that a tree has attached (segment.h). The source adds a list and
  * the contents to the images. The target creates each segment with its old id and key, and CRIU
  * attaches it. The original is removed when the move is committed.
- *
- * It also warns if the tree may hold the id of an object that stays behind (ipc.h).
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -16,7 +14,6 @@
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "migrate/dump/saved.h"
-#include "migrate/move/load.h"
 #include "migrate/move/source_state.h"
 #include "migrate/move/target_state.h"
 #include "migrate/process/ipc.h"
@@ -30,7 +27,6 @@ struct state {
 	struct segments all;
 	uv_work_t work;
 	int error;
-	char held[IPC_HELD_MAX]; /* of ipc_find_held() */
 	size_t nr_done; /* that the target has created */
 	pid_t job; /* the target's cfs-job */
 	bool is_in_node; /* the job uses the IPC namespace of the node */
@@ -142,8 +138,6 @@ static void find(uv_work_t *work)
 	struct source *s = work->data;
 
 	of_source(s)->error = segments_of(&s->tree, &of_source(s)->all);
-	if (s->p.kind == SOURCE_MOVE || s->p.kind == SOURCE_CHECKPOINT)
-		ipc_find_held(&s->tree, of_source(s)->held);
 }
 
 /* Only at home can a segment be in the way: elsewhere the job gets an empty namespace. */
@@ -158,11 +152,6 @@ static void found(uv_work_t *work, int status)
 			s, -EOPNOTSUPP,
 			"%s: sysv-shm id %d cannot move to that version of CFS: upgrade the node",
 			service_node_name(s->svc, s->p.target), st->all.v[0].id);
-	if (*st->held && s->p.kind == SOURCE_MOVE)
-		source_warn(s,
-			    "if it uses %s, which stays here, that id will fail or name another "
-			    "object: keep such a program on this node",
-			    st->held);
 	for (size_t i = 0; has_any && i < st->all.nr; i++) {
 		const struct msg_move_segment_req req = describe(&st->all.v[i]);
 
@@ -210,8 +199,6 @@ static void write_images(uv_work_t *work)
 		if (!r)
 			r = saved_put_message(&list, MSG_move_segment, &req);
 	}
-	if (!r && *st->held && s->p.kind == SOURCE_CHECKPOINT)
-		r = file_replace(s->images_path, SAVED_HELD_ID, st->held, strlen(st->held), 0600);
 	if (!r && list.len)
 		r = file_replace(s->images_path, LIST_NAME, list.buf, list.len, 0600);
 	st->error = r;
@@ -220,7 +207,7 @@ static void write_images(uv_work_t *work)
 
 static void save(struct source *s)
 {
-	if (of_source(s)->all.nr || (*of_source(s)->held && s->p.kind == SOURCE_CHECKPOINT))
+	if (of_source(s)->all.nr)
 		source_work(s, write_images, source_worked);
 }
 

@@ -7,18 +7,13 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
-#include "common/cleanup.h"
-#include "common/dir.h"
 #include "common/log.h"
-#include "common/text_file.h"
 #include "migrate/clocks/hook_install.h"
 #include "migrate/clocks/hook_reserve.h"
 #include "migrate/events/job_events.h"
 #include "migrate/move/source_state.h"
 #include "migrate/move/target_state.h"
-#include "migrate/pids/program.h"
 
 /* The guest can end while a worker runs, so the worker has its own copy of what it needs. */
 struct times_work {
@@ -101,6 +96,15 @@ static void saved(uv_work_t *work, int status)
 		fail_source(s, status ? status : w->error);
 	work_free(w);
 	source_stage_release(s);
+}
+
+static void check(struct source *s)
+{
+	if (s->p.kind == SOURCE_MOVE && !s->is_vm && !transfer_is_understood(s, TRANSFER_times))
+		source_warn(s,
+			    "its processor times start again, because %s runs an older version "
+			    "of CFS: upgrade that node",
+			    service_node_name(s->svc, s->p.target));
 }
 
 static void save(struct source *s)
@@ -197,16 +201,13 @@ static void fail_target(struct target *t, int error)
 /* The source cannot foresee this. A restart has no source, and an older one ignores the warning. */
 static void warn_of_hook(struct target *t, const struct times_work *w)
 {
-	char text[REASON_MAX];
-
-	snprintf(text, sizeof(text), "process %d of job %s sees its own CPU time go back: %s",
-		 w->hook_error_id, t->id, hook_strerror(w->hook_error));
-	log_warn("migrate", "%s", text);
+	log_info("migrate", "process %d of job %s gets no clock hook: %s", w->hook_error_id, t->id,
+		 hook_strerror(w->hook_error));
 	snprintf(t->warning, sizeof(t->warning),
-		 "the processor time that process %d reads of itself starts again: %s",
-		 w->hook_error_id, hook_strerror(w->hook_error));
+		 "process %d sees its own CPU time go back: read that time from /cluster/proc",
+		 w->hook_error_id);
 	if (t->guest)
-		job_events_warn(t->guest, text);
+		job_events_warn(t->guest, t->warning);
 }
 
 static void restored(uv_work_t *work, int status)
@@ -243,112 +244,8 @@ static void restore(struct target *t)
 		restored(&w->work, r);
 }
 
-/* ---- what cannot be corrected ---- */
-
-/* [worker] A move has a warning for each habit (pids_source.c). */
-static void warn_of_restart(struct source *s)
-{
-	char warning[160] = "";
-
-	for (size_t i = 0; i < s->tree.nr && !*warning; i++)
-		if (hook_misses_calls(s->tree.procs[i].pid) ||
-		    program_own_habits(s->tree.procs[i].pid) &
-			    (HABIT_COUNTS | HABIT_DEADLINES | HABIT_THREAD_TIMES))
-			snprintf(warning, sizeof(warning),
-				 "process %d may notice that some of its usage counters and CPU "
-				 "clocks start again",
-				 s->tree.procs[i].nspid);
-	source_keep_warning(s, TRANSFER_times, warning);
-}
-
-/* [worker] Finds a program whose calls the hook does not reach. */
-static void warn_if_missed(struct source *s, struct reasons *reasons)
-{
-	char program[32] = "", warning[128];
-
-	(void)reasons;
-	if (s->p.kind == SOURCE_CHECKPOINT) {
-		warn_of_restart(s);
-		return;
-	}
-	for (size_t i = 0; i < s->tree.nr && !program[0]; i++)
-		if (hook_misses_calls(s->tree.procs[i].pid))
-			text_file_read(PROC_PATH("%d/comm", s->tree.procs[i].pid), program,
-				       sizeof(program));
-	snprintf(warning, sizeof(warning),
-		 "the processor time that %.*s reads of itself starts again",
-		 (int)strcspn(program, "\n"), program);
-	source_keep_warning(s, TRANSFER_times, program[0] ? warning : "");
-}
-
-/* Nothing shows whether the user has typed `time` before a command, so any busy one may be timed.
- */
-static bool is_busy_at_prompt(pid_t pid)
-{
-	struct proc_stat p;
-
-	return !proc_stat_read(pid, &p) && p.tpgid == p.pgrp && p.pgrp != p.session &&
-	       p.time_ticks[PROC_TIME_USER] + p.time_ticks[PROC_TIME_SYSTEM] >=
-		       (uint64_t)sysconf(_SC_CLK_TCK);
-}
-
-/* The kernel's sum of a child's times, which time(1) prints, cannot be corrected. */
-static void warn_if_timed(struct source *s)
-{
-	bool is_timed = tree_runs(tree_parent(s->p.root), "time"), may_be_timed = false;
-
-	for (size_t i = 0; i < s->tree.nr && !is_timed; i++) {
-		is_timed = tree_runs(s->tree.procs[i].pid, "time");
-		may_be_timed |= is_busy_at_prompt(s->tree.procs[i].pid);
-	}
-	if (is_timed)
-		source_warn(s, "time(1) will show only a part of its processor time");
-	else if (may_be_timed)
-		source_warn(s, "the shell's time, if you have typed it, will show only a part of "
-			       "its processor time");
-}
-
-static bool has_sleeping_thread(pid_t pid)
-{
-	_cleanup_dir_ DIR *threads = tree_threads(pid);
-	struct proc_status status;
-
-	DIR_FOREACH_NUMBER(threads, tid)
-		if (!proc_status_read_thread(pid, tid, &status) && status.state != 'R')
-			return true;
-	return false;
-}
-
-/* CRIU finds the end of a wait in that file. A wait that begins later is only as late as the move.
- */
-static void warn_if_timers_hidden(struct source *s)
-{
-	char start[8];
-
-	if (text_file_read("/proc/timer_list", start, sizeof(start)))
-		return;
-	for (size_t i = 0; i < s->tree.nr; i++)
-		if (has_sleeping_thread(s->tree.procs[i].pid))
-			source_warn(s,
-				    "its timeouts start again, because /proc/timer_list is hidden");
-}
-
-static void check(struct source *s)
-{
-	if (s->p.kind != SOURCE_MOVE || s->is_vm)
-		return;
-	if (!transfer_is_understood(s, TRANSFER_times))
-		source_warn(
-			s,
-			"its processor times start again, because %s runs an older version of CFS",
-			service_node_name(s->svc, s->p.target));
-	warn_if_timed(s);
-	warn_if_timers_hidden(s);
-}
-
 const struct transfer times_transfer = {
 	.source_stage[SOURCE_STAGE_CHECK] = check,
 	.source_stage[SOURCE_STAGE_DUMPED] = save,
-	.check_files = warn_if_missed,
 	.target_stage[TARGET_STAGE_RESTORED] = restore,
 };

@@ -67,19 +67,7 @@ on()
 	timeout -k 2 "${ON_LIMIT:-300}" "$CFS_SRCDIR/tests/lab" exec "$node" -- env --default-signal "$@"
 }
 
-# The pattern of what cfs migrate says if its only warning is that the tree has or can start children.
-HAS_CHILDREN="*, but pgrep and kill will not find its children, or any program that it starts later: use globalview"
-HAS_CHILDREN+="; its own killall, fuser and renice will miss home's processes"
-HAS_CHILDREN+="?(; its session id becomes 1); some usage counters start again"
-
-# For a shell or an interpreter that leaves its home or its job.
-moves_out_of_sight() # PID NODE
-{
-	local said
-	said=$(on node3 cfs migrate "$@" 2>&1)
-	# shellcheck disable=SC2053
-	[[ $said == $HAS_CHILDREN ]] || fail "the move said: $said"
-}
+moves_silently() { must_be "the output of the move" "$(on node3 cfs migrate "$@" 2>&1)" ""; } # PID NODE
 
 # What pgrep finds on NODE, without the stubs of processes that run elsewhere: they have the same names.
 running() # NODE PGREP-ARGUMENT...

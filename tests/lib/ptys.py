@@ -81,6 +81,7 @@ def stopped():
         os.write(master, b"\x11a\0b\n")
         select.select([slave], [], [])
         yield
+        same(os.read(slave, 100), b"a")
 
     def migrate(*options):
         done = subprocess.run(["cfs", "migrate", *options, str(pid), "node2"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
@@ -125,14 +126,10 @@ def says(*words):
     return done.stdout
 
 
-def warnings():
-    """What a tree could notice of its terminals is said, and only to such a tree."""
-    texts = "/dev/tty is lost", "no SIGTTIN", "SIGHUP twice", "reported to its shell again", "flows again"
-
-    def expect(pid, *wanted):
-        for options in ["--dry-run"], []:
-            said = says("migrate", *options, pid, "node2")
-            assert tuple(text for text in texts if text in said) == wanted, said
+def silence():
+    """What a tree only could notice of its terminals causes no warning."""
+    def moves_silently(pid):
+        same(says("migrate", pid, "node2"), "")
         os.kill(pid, signal.SIGKILL)
 
     def at_terminal(prepare):
@@ -168,19 +165,19 @@ def warnings():
         prepare(slave)
         yield
 
-    expect(at_terminal(lambda: None))
-    expect(at_terminal(lambda: background(signal.SIG_DFL)))
-    expect(at_terminal(lambda: background(signal.SIG_IGN)), "no SIGTTIN")
-    expect(at_terminal(lambda: signal.signal(signal.SIGHUP, lambda *_: None)), "SIGHUP twice")
-    expect(at_terminal(stopped_job), "reported to its shell again")
-    expect(start(without_output(lambda slave: fill(slave, 1000))), "flows again")
+    moves_silently(at_terminal(lambda: None))
+    moves_silently(at_terminal(lambda: background(signal.SIG_DFL)))
+    moves_silently(at_terminal(lambda: background(signal.SIG_IGN)))
+    moves_silently(at_terminal(lambda: signal.signal(signal.SIGHUP, lambda *_: None)))
+    moves_silently(at_terminal(stopped_job))
+    moves_silently(start(without_output(lambda slave: fill(slave, 1000))))
     pid = start(without_output(lambda slave: termios.tcflow(slave, termios.TCOOFF)))
     said = says("checkpoint", pid, f"/cluster/saved{pid}")
-    assert "flows again" in said, said
+    same(said, "")
     finish(pid)
 
     # Its terminal is open only as its input, or the move would be refused.
-    expect(at_terminal(two_pipes), "/dev/tty is lost")
+    moves_silently(at_terminal(two_pipes))
 
 
 def script():

@@ -82,7 +82,8 @@ does 'db = sqlite3.connect("/tmp/wal.db", isolation_level=None)
 db.execute("pragma journal_mode=wal"); db.execute("create table t(x)"); notes = open("/tmp/notes", "w+")'
 on node1 sh -c "cfs checkpoint $pid /cluster/saved/copies; kill $pid"
 on node1 sh -c 'setsid -f cfs restart --force /cluster/saved/copies </dev/null >/dev/null 2>/cluster/w/warning'
-does 'db.execute("insert into t values(1)")'
+does 'db.execute("insert into t values(1)"); print("new", file=notes, flush=True)'
+at_home 'cat /tmp/notes' ""
 copies="it works on copies of its local files (the SQLite database /tmp/wal.db, /tmp/*and 1 more)"
 eventually 10 "the restart warns" on node1 test -s /cluster/w/warning
 said=$(on node1 cat /cluster/w/warning)

@@ -13,7 +13,7 @@ trap lab_cleanup EXIT
 ANSWER='job sees 65534'
 detached=(sh -c 'exec setsid -f "$@" </dev/null >/dev/null 2>&1' sh)
 as_user() { on "$1" setpriv --reuid 65534 --regid 65534 --clear-groups env -C /tmp SHELL=/bin/sh "${@:2}" </dev/null; }
-moves() { must_be "the output of the move" "$(on node3 cfs migrate "${2:-$job}" "$1" 2>&1)" ""; } # NODE [PID]
+moves() { moves_silently "${2:-$job}" "$1"; } # NODE [PID]
 is_reached() { agent_would_say home "{ask_unix(name) for name in ('/tmp/s', '/tmp/relative', '/tmp/linked', '/tmp/renamed')}" "{'$ANSWER'}"; }
 has_no_relay() { [[ -z $(on "$1" find /run/cfs/relays -mindepth 1) ]]; }
 has_few_relays() { (($(on node2 ls /run/cfs/relays | wc -l) <= 2)); }
@@ -26,7 +26,7 @@ agent_start node1 job
 job=$(agent_pid node1 job)
 agent_start node1 other
 agent_says other "listen_unix('$work/old'), listen_unix(chr(0) + 'old')" "('bound', 'bound')"
-moves_out_of_sight "$job" node2
+moves_silently "$job" node2
 on node3 cfs migrate "$(agent_pid node1 other)" node2
 
 step "a client at home reaches a new socket"
@@ -116,7 +116,7 @@ if role == "server":
 END
 for uid in 65534 0; do
 	on node1 setpriv --reuid $uid --regid $uid --clear-groups "${detached[@]}" /usr/bin/python3 $work/rebind.py server /tmp/r$uid
-	moves_out_of_sight $((4194304 + $(on node1 pgrep -f "rebind.py server /tmp/r$uid"))) node2
+	moves_silently $((4194304 + $(on node1 pgrep -f "rebind.py server /tmp/r$uid"))) node2
 	on node1 touch /tmp/r$uid-go
 	on node1 timeout 25 python3 $work/rebind.py client /tmp/r$uid
 	eventually 10 "the closed sockets have no relay" has_few_relays
@@ -126,7 +126,7 @@ done
 step "a moved shell starts tmux, which then moves alone"
 as_user node1 "${detached[@]}" sh -c 'until [ -e go ]; do sleep 0.1; done; tmux new -d; touch started
 	until [ -e end ]; do sleep 0.1; done'
-moves_out_of_sight $((4194304 + $(on node1 pgrep -of '^sh -c until'))) node2
+moves_silently $((4194304 + $(on node1 pgrep -of '^sh -c until'))) node2
 on node1 touch /tmp/go
 eventually 20 "tmux has started" on node1 test -e /tmp/started
 tmux_runs_on node2
@@ -141,7 +141,7 @@ on node1 touch /tmp/end
 step "a job moves on without the daemons that it has started, and still reaches them"
 agent_start node1 parent
 parent=$(agent_pid node1 parent)
-moves_out_of_sight "$parent" node2
+moves_silently "$parent" node2
 leaves_daemon() # NODE DAEMON [OPTION]
 {
 	local said
@@ -162,8 +162,11 @@ both_answer()
 	done
 	agent_says parent "talk(kept['held'])" "daemon sees 65534"
 }
+finds_daemon="os.path.exists('/proc/$(agent daemon 'os.getpid()')')"
+agent_says parent "$finds_daemon" True
 leaves_daemon node3 "$daemon" --dry-run
 leaves_daemon node3 "$daemon"
+agent_says parent "$finds_daemon" False
 both_answer
 on node3 grep -q "^unix-socket node2" "/cluster/proc/$parent/depends" || fail "the job does not depend on node2"
 moves node1 "$parent"
@@ -178,7 +181,7 @@ on node1 globalview kill "$parent"
 step "a daemon that stays gets a new relay if the job has taken theirs along"
 agent_start node1 parent2
 parent=$(agent_pid node1 parent2)
-moves_out_of_sight "$parent" node2
+moves_silently "$parent" node2
 agent_says parent2 "listen_unix('/tmp/parent2'), os.system('setsid -f /usr/bin/python3 net_agent.py late')" "('bound', 0)"
 agent_says late 1 1
 daemon=$(agent_pid node2 late)

@@ -24,7 +24,7 @@ pid=$(on node2 sh -c 'cd /cluster && { setsid sleep 1000 >/dev/null 2>&1 </dev/n
 proc=/cluster/proc/$pid
 
 step "a dry run falls back to the old request"
-must_be "its output" "$(on node1 cfs migrate --dry-run "$pid" node3 2>"$out/err")" "$pid can move to node3"
+must_be "its output" "$(on node1 cfs migrate --dry-run "$pid" node3 2>"$out/err" | sed -n 1p)" "$pid can move to node3"
 grep -q "older version of CFS, which cannot list" "$out/err" || fail "the dry run said: $(cat "$out/err")"
 must_fail "No such file" on node1 cat "$proc/progress"
 

@@ -48,7 +48,7 @@ step "the same process, away"
 on node1 cfs migrate "$pid" node2
 must_be "its dependencies" "$(depends node3 "$pid")" "$expected"
 must_be "what a second hop keeps" "$(dry_run '{d["node"] for d in r[0]["depends"]}' "$pid" node3)" "{'node1'}"
-must_be "a dry run of its return" "$(on node1 cfs migrate -n "$pid" home)" "$pid can move to home"
+must_be "a dry run of its return" "$(on node1 cfs migrate -n "$pid" home | sed '/these differences/,$d')" "$pid can move to home"
 on node1 sh -c "echo TERM >/cluster/proc/$pid/signal"
 
 step "a terminal"

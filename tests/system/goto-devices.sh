@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
 # The nodes of a lab share a kernel, so a move changes the device number of every file. A program
-# that would notice gives the same result, or its move is refused, or the move warns.
+# that would notice gives the same result, or its move is refused.
 . "$(dirname "$0")/../lib/functions.sh"
 requires_lab
 requires_program python3
@@ -48,15 +48,9 @@ for top in /cluster /tmp; do
 	finish
 done
 
-step "a plain tar moves, with a warning about hard links"
+step "a plain tar moves without a word"
 start "$tar -C /cluster tree"
-warning="its files get new device numbers, so tar may treat two hard links"
-[[ $(on node1 cfs migrate --dry-run "$pid" node2 2>&1) == *"can move, but $warning"* ]] ||
-	fail "the dry run does not warn"
-[[ $(on node1 cfs migrate --dry-run --json "$pid" node2) == *"\"warning\": \"$warning"* ]] ||
-	fail "the JSON has no warning"
-said=$(on node1 cfs migrate "$pid" node2 2>&1)
-[[ $said == *"has moved, but $warning"* ]] || fail "the move said: $said"
+must_be "the output of the move" "$(on node1 cfs migrate "$pid" node2 2>&1)" ""
 finish
 must_be "files in the archive" "$(on node1 tar tf /cluster/a.tar | grep -c '/f[12]$')" 16
 

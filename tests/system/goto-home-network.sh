@@ -9,7 +9,6 @@
 requires_lab
 trap lab_cleanup EXIT
 
-moves() { must_be "the output of the move" "$(on node3 cfs migrate "$@" 2>&1)" ""; } # PID NODE
 warns() # TEXT PID NODE
 {
 	local said flag
@@ -50,9 +49,9 @@ agent_says plain "ask('::1', 7000)" "node3 sees ::1"
 step "loopback is home's, after one move and after two"
 agent_start node1 job
 job=$(agent_pid node1 job)
-moves_out_of_sight "$job" node3
+moves_silently "$job" node3
 reaches_home job
-moves "$job" node2
+moves_silently "$job" node2
 reaches_home job
 agent_says job "ask('127.0.0.1', 7001), ask_udp('127.0.0.1', 7001)" ECONNREFUSED
 agent_says job "ask('10.99.0.3', 7000)" "node3 sees ::ffff:10.99.0.1"
@@ -64,7 +63,7 @@ agent_says job "ping('10.99.0.3'), ping('fd00::3')" "('pong', 'pong')"
 
 step "the home of a job of cfs run is the node where it started"
 agent_start node3 run cfs run --node node1
-moves_out_of_sight "$(agent_pid node1 run)" node2
+moves_silently "$(agent_pid node1 run)" node2
 reaches_home run
 agent run "threading.Timer(0.5, os._exit, [0]).start()" >/dev/null
 
@@ -72,7 +71,7 @@ step "a part of a job moves, without sockets and with one"
 agent_says job "fork('part')" forked
 part=$((2 * 4194304 + $(on node2 pgrep -nfx "/usr/bin/python3 net_agent.py job")))
 agent_says part "listen('127.0.0.1', 7002), hold('127.0.0.1', 7000)" "(7002, 'node1 sees ::ffff:127.0.0.1')"
-moves_out_of_sight "$part" node3
+moves_silently "$part" node3
 agent_says part "talk(kept['held']), kept.pop('held').close()" "('node1 sees ::ffff:127.0.0.1', None)"
 reaches_home part
 reaches_home job
@@ -81,7 +80,7 @@ agent_says job "ask('127.0.0.1', 7002)" "part sees 127.0.0.1"
 step "listeners that are opened later are home's"
 agent_start node1 server
 server=$(agent_pid node1 server)
-moves_out_of_sight "$server" node2
+moves_silently "$server" node2
 port=$(agent server "listen('127.0.0.1', 0)")
 agent_says server "listen('127.0.0.1', 7003)" 7003
 is_served server 7003
@@ -92,7 +91,7 @@ must_be "its own connection in depends" "$(on node3 grep -c "^socket.* to " "/cl
 step "while home is down, new connections leave through the job's node"
 agent_start node1 idle
 idle=$(agent_pid node1 idle)
-moves_out_of_sight "$idle" node2
+moves_silently "$idle" node2
 lab crash node1
 eventually 20 "a connection gets through" agent_would_say idle "ask('10.99.0.3', 7000, timeout=2)" "node3 sees ::ffff:10.99.0.2"
 agent_says idle "ask('fd00::3', 7000), ask_udp('10.99.0.3', 7000)" "('node3 sees fd00::2', 'node3 sees 10.99.0.2')"
@@ -114,7 +113,7 @@ agent_says server "talk(kept['inner'])" "server sees 127.0.0.1"
 agent_says server "talk(kept['held'])" "node3 sees ::ffff:10.99.0.2"
 must_fail "try again when it is closed" on node3 cfs migrate --dry-run "$server" node3
 agent_says server "kept.pop('held').close()" None
-moves "$server" node1
+moves_silently "$server" node1
 is_served server 7003
 
 step "a connection avoids a drained home, whose reboot would break it"

@@ -8,7 +8,7 @@ requires_lab
 trap lab_cleanup EXIT
 
 database=/run/postgresql/.s.PGSQL.5432
-moves() { must_be "the output of the move" "$(on node3 cfs migrate "$job" "$1" 2>&1)" ""; }
+moves() { moves_silently "$job" "$1"; }
 reaches_home() { agent_says job "ask_unix('/tmp/s'), ask_unix('/var$database')" "('node1 sees 65534', 'node1 sees 65534')"; }
 has_no_relay() { [[ -z $(on "$1" find /run/cfs/relays /run/cfs/proxies -mindepth 1) ]]; }
 
@@ -23,7 +23,7 @@ agent_start node1 job
 job=$(agent_pid node1 job)
 
 step "the connection reaches home's server, as the job's user"
-moves_out_of_sight "$job" node2
+moves node2
 reaches_home
 agent_says job "oct(os.lstat('/tmp/s').st_mode), peer_user(connect_unix('/tmp/s'))" "('0o140777', 65534)"
 agent_says job "connect_unix('/tmp/s').getpeername(), connect_unix('$database').getpeername()" "('/tmp/s', '$database')"
@@ -65,10 +65,7 @@ for node in node1 node2 node3; do
 	eventually 20 "no relay is left on $node" has_no_relay $node
 done
 
-step "a move warns of other sockets that the process names"
+step "sockets in the environment cause no warning, and /run is that of the job's node"
 agent_start node1 named env ONE=unix:///run/app/s TWO=@app THREE=$database
-for flag in --dry-run --; do
-	said=$(on node3 cfs migrate "$flag" "$(agent_pid node1 named)" node2 2>&1 >/dev/null)
-	[[ $said == *"/run/app/s will not reach"* && $said == *"@app will not reach"* && $said != *PGSQL* ]] ||
-		fail "cfs migrate $flag said: $said"
-done
+moves_silently "$(agent_pid node1 named)" node2
+agent_says named "ask_unix('/run/app/s')" "node2 sees 65534"

@@ -59,6 +59,10 @@ agent_was_not_told job
 step "it is told if the host has that port"
 agent_says job "ask('node2', listen('node2', 7100))" "job sees 10.99.0.1"
 eventually 10 "the job is told" agent_was_told job "10.99.0.2:7100.*Address already in use"
+
+step "and if a packet is dropped"
+agent_says job "socket.create_connection(('127.0.0.1', 7000), 1, ('node2', 0))" "TimeoutError('timed out')"
+eventually 10 "the job is told" agent_was_told job "cannot be delivered away from home"
 finish job
 
 step "multicast, also on a port that home uses"

@@ -56,10 +56,7 @@ use pass 'print("sent", send(0), ctypes.get_errno(), "sees", os.listdir("/dev/mq
 	open("/proc/sys/kernel/msgmax").read())' \
 	'q = c.msgget(0, 0o600)' 'c.msgctl(q, 0, None); c.close(c.mq_open(b"/own", 66, 0o600, None))' \
 	'c.mq_unlink(b"/own")' 'send(c.msgget(4711, 0o1600)); c.close(c.mq_open(b"/back", 66, 0o600, None))'
-for option in --dry-run --; do
-	said=$(on node1 cfs migrate $option "$pid" node2 2>&1)
-	[[ $said == *"if it uses System V queue 0, which stays here"* ]] || fail "cfs migrate $option says: $said"
-done
+must_be "what its move says" "$(on node1 cfs migrate "$pid" node2 2>&1)" ""
 next 1
 must_be "the job's view" "$(on node1 grep sent "/cluster/out$n")" "sent -1 22 sees [] 12345"
 must_be "messages in node2's queue" "$(count node2 "awk '{ print \$5 }'")" 0
@@ -86,12 +83,12 @@ said=$(on node1 timeout 250 bash -c 'cd /cluster; mkfifo /tmp/runs
 	cat /tmp/runs; cfs migrate $! node2; touch go; wait' 2>&1 | cat)
 [[ $said == *"System V queue 0x00001267 is removed with the job"* ]] || fail "it heard: $said"
 
-step "a restart warns of a segment that the program has got but not attached"
+step "a program that has got a segment, but not attached it, restarts without a word"
 # shellcheck disable=SC2016
 begin perl -e 'shmget 4711, 0, 0; $| = 1; print "$$\n"; select undef, undef, undef, .1 until -e "saved"'
 on node1 sh -c "cfs checkpoint $pid /cluster/checkpoint; kill $pid; touch /cluster/saved"
 said=$(on node2 cfs restart --force /cluster/checkpoint </dev/null 2>&1)
-[[ $said == "cfs restart: warning: if it used System V segment 0, "* ]] || fail "the restart says: $said"
+must_be "what the restart says" "$said" ""
 
 step "an interpreter moves unless it has made the calls"
 sleep 1.1	# as above

@@ -22,14 +22,14 @@ step "a connection with MPTCP is refused"
 agent_says client "hold('10.99.0.1', 7000, protocol=MPTCP)" "$answer"
 must_fail "GODEBUG=multipathtcp=0" on node1 cfs migrate --dry-run "$pid" node2
 agent_says client "kept['held'].close()" None
-can_move() { [[ $(on node1 cfs migrate --dry-run "$pid" node2 2>&1) == *"from MPTCP to TCP"* ]]; }
-eventually 10 "the dry run warns of the change" can_move
+can_move() { [[ $(on node1 cfs migrate --dry-run "$pid" node2 2>&1) == *"MPTCP listeners become TCP"* ]]; }
+eventually 10 "the dry run lists the change" can_move
 
 step "the listeners move, while a client connects all the time"
 agent_says client "hold('10.99.0.1', 7000)" "$answer"
 agent_says client "hammer('10.99.0.1', 7000)" started
 said=$(on node1 cfs migrate "$pid" node2 2>&1)
-[[ $said == *"from MPTCP to TCP"* ]] || fail "the move said: $said"
+must_be "the output of the move" "$said" ""
 agent_says server "options(7000), options(7001)" "$before"
 agent_says client "talk(kept['held']), ask('10.99.0.1', 7000, protocol=MPTCP)" "('$answer', '$answer')"
 

@@ -120,6 +120,7 @@ on node2 rm $app/lib/libc.so.6
 said=$(move node2 2>&1)
 [[ $said == *"but node2 has another version of $app/lib/libc.so.6"* ]] || fail "the move says: $said"
 must_be "its library" "$(files_on node2 | sed -n 2p)" "$app/lib/libc.so.6 (deleted) 0 755 v2"
+must_fail "No such file" on node2 nsenter -m -t "$(local_pid node2)" cat $app/lib/libc.so.6
 reads node2 v2.01
 finish node2
 

@@ -6,7 +6,7 @@
 requires_lab
 
 declare -A group
-for controller in pids cpu memory cpuset; do
+for controller in pids cpu memory; do
 	top=$(findmnt -nt cgroup -O $controller -o TARGET)
 	[[ $top ]] || skip "needs the $controller controller of cgroup v1"
 	own=$(sed -nE "s/^[0-9]+:([^:]*,)?$controller(,[^:]*)?://p" /proc/self/cgroup)
@@ -15,9 +15,6 @@ done
 remove_groups() { rmdir "${group[@]}"; }
 trap 'lab_cleanup; remove_groups' EXIT
 mkdir "${group[@]}"
-cat "${group[cpuset]}/../cpuset.mems" >"${group[cpuset]}/cpuset.mems"
-all_cpus=$(<"${group[cpuset]}/../cpuset.effective_cpus")
-echo "$all_cpus" >"${group[cpuset]}/cpuset.cpus"
 echo 20 >"${group[pids]}/pids.max"
 echo 50000 >"${group[cpu]}/cpu.cfs_quota_us"
 echo 512 >"${group[cpu]}/cpu.shares"
@@ -39,15 +36,6 @@ step "moves"
 on node1 setsid -f sh -c "exec </dev/null >/dev/null 2>&1; cd /cluster; $enter; echo \$\$ >pid
 	until [ -e stop ]; do [ ! -e ask ] || { rm ask; sh show >new; mv new shown; }; sleep .1; done"
 eventually 30 "the script runs" on node1 test -s /cluster/pid
-warns_of_cpuset() { [[ $(on node1 sh -c 'cfs migrate --dry-run $(cat /cluster/pid) node2' 2>&1) == *"cpuset becomes an affinity"* ]]; }
-if warns_of_cpuset; then fail "a cpuset with all processors gets a warning"; fi
-if [[ $all_cpus == *[-,]* ]]; then
-	echo "${all_cpus%%[-,]*}" >"${group[cpuset]}/cpuset.cpus"
-	warns_of_cpuset || fail "a cpuset with one processor gets no warning"
-	echo "$all_cpus" >"${group[cpuset]}/cpuset.cpus"
-else
-	skip_scene "a narrow cpuset" "needs two processors"
-fi
 for node in node2 node3 home; do
 	on node1 sh -c "cd /cluster; cfs migrate \$(cat pid) $node && rm -f shown && : >ask"
 	eventually 30 "the script answers" on node1 test -s /cluster/shown
@@ -66,14 +54,25 @@ for options in --dry-run ""; do
 	said=$(on node1 sh -c "cfs migrate $options $first node2 2>&1")
 	[[ $said == *"no longer shares its cgroup's pids.max with process $second,"* ]] || fail "cfs migrate $options says: $said"
 done
-on node1 kill "$first" "$second"
+moved_limit() # FILE: of the newest sleep on node2
+{
+	on node2 sh -c 'cat "$(findmnt -nt cgroup -O $1 -o TARGET)$(sed -n "s/^[0-9]*:$1://p" /proc/$(pgrep -xn sleep)/cgroup)/$0"' \
+		"$1" "${1%%.*}"
+}
+must_be "the limit of the moved process" "$(moved_limit pids.max)" 20
+counted=$(moved_limit pids.current)
+third=$(sleeper)
+must_be "what counts against it after a new process at home" "$(moved_limit pids.current)" "$counted"
+on node1 kill "$first" "$second" "$third"
 
 step "a limit on swap does not move, and the move says so"
 if [[ -e ${group[memory]}/memory.memsw.limit_in_bytes ]]; then
 	echo $((300 << 20)) >"${group[memory]}/memory.memsw.limit_in_bytes"
 	said=$(on node1 sh -c "cd /cluster; setsid -f sh -c '$enter; echo \$\$ >sleeper; exec sleep 600' </dev/null >/dev/null 2>&1
-		until [ -s sleeper ]; do sleep .1; done; cfs migrate --dry-run \$(cat sleeper) node2 2>&1; kill \$(cat sleeper)")
-	[[ $said == *"loses its limits on swap"* ]] || fail "the dry run says: $said"
+		until [ -s sleeper ]; do sleep .1; done; cfs migrate \$(cat sleeper) node2 2>&1")
+	[[ $said == *"loses its limits on swap"* ]] || fail "the move says: $said"
+	(($(moved_limit memory.memsw.limit_in_bytes) > 300 << 20)) || fail "it still has its limit on swap"
+	on node1 sh -c 'kill $(cat /cluster/sleeper)'
 else
 	skip_scene "a limit on swap" "needs a kernel with memory.memsw"
 fi

@@ -18,26 +18,27 @@ spawn() { on node1 sh -c 'setsid -f "$@" </dev/null >/dev/null 2>&1' sh "${ann[@
 is_warned() { on node1 grep -q "$1" /cluster/driven/warnings; }
 has_said() { [[ $said == *"$1"* ]] || fail "it said: $said; expected to see: $1"; }
 
-step "a move warns of a watcher at home, and of the files that stay in /dev/shm"
+step "a move warns of a watcher at home, which takes the open file for closed"
 on node1 "${ann[@]}" mkdir out
-on node1 touch /dev/shm/input
-on node1 "${ann[@]}" touch /dev/shm/PostgreSQL.123
+on node1 "${ann[@]}" touch /dev/shm/input
 start_driven job "${ann[@]}"
 does 'os.dup2(os.open("/cluster/driven/warnings", os.O_WRONLY | os.O_CREAT | os.O_APPEND), 2)
 result = open("out/result", "w")'
-must_be "the dry run's warnings" "$(on node1 cfs migrate --dry-run "$pid" node2 2>&1 | grep -c 'inotify\|/dev/shm')" 0
-on node1 chown 1234 /dev/shm/input
-spawn python3 -c 'import ctypes, signal
+must_be "the dry run's warnings" "$(on node1 cfs migrate --dry-run "$pid" node2 2>&1 >/dev/null)" ""
+spawn python3 -c 'import ctypes, os
 libc = ctypes.CDLL(None)
-libc.inotify_add_watch(libc.inotify_init(), b"out", 8)
+events = libc.inotify_init()
+libc.inotify_add_watch(events, b"out", 8)
 open("watching", "w")
-signal.pause()'
+os.read(events, 4096)
+open("seen-closed", "w")'
 eventually 30 "the watcher runs" on node1 test -e /tmp/watching
 for option in --dry-run ""; do
 	said=$(on node1 cfs migrate $option "$pid" node2 2>&1)
 	has_said "watches /tmp/out/result with inotify"
-	has_said "such as /dev/shm/input"
 done
+eventually 30 "the watcher gets IN_CLOSE_WRITE" on node1 test -e /tmp/seen-closed
+gives result.closed False
 
 step "a mapping and FIFOs that a process at home uses too"
 does 'for name in ("own", "both"):

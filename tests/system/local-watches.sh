@@ -75,9 +75,8 @@ mv ../other/renamed ../outside; mv ../outside/renamed back; rm back hard soft fi
 echo c >>kept; mv kept k; truncate -s 0 k; mv k kept; mv sub s; touch s/x; rm s/x; mv s sub; touch sub
 ln kept ../outside/link; rm ../outside/link; echo d >>../outside/file; touch ../outside/file'
 
-step "a move warns that the events of home can be late"
-said=$(on node1 cfs migrate --dry-run "$pid" node2 2>&1)
-[[ $said == *"watches /tmp/marks with inotify"*"its own can come first"* ]] || fail "the dry run said: $said"
+step "a watch causes no warning in advance"
+must_be "the dry run's warnings" "$(on node1 cfs migrate --dry-run "$pid" node2 2>&1 >/dev/null | grep -c 'come first')" 0
 
 step "every kind of change, on each node"
 for node in node2 node3 home node2; do

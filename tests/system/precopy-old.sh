@@ -18,12 +18,13 @@ lab start node1
 lab start node2
 
 start 8
+pauses=0
 for option in "" --lazy; do
-	step "cfs migrate $option to the old node says why the tree was stopped"
+	step "cfs migrate $option to the old node logs why the tree was stopped"
 	# shellcheck disable=SC2086
-	said=$(on node1 cfs migrate $option "$pid" node2 2>&1)
-	[[ $said == *"was stopped while memory was copied, because node2 runs an older version"* ]] ||
-		fail "the move said: $said"
+	on node1 cfs migrate $option "$pid" node2
+	must_be "the pauses in the log" \
+		"$(lab log node1 | grep -c "is stopped while memory is copied, because node2 runs an older version")" $((++pauses))
 	is_intact
 	on node1 cfs migrate "$pid" node1
 	is_intact

@@ -13,11 +13,7 @@ trap lab_cleanup EXIT
 
 move() # FROM TO: without a word about memory, and with little in CRIU's images
 {
-	local said expected=
-	[[ $1 != node1 ]] || expected=$HAS_CHILDREN
-	said=$(on node1 cfs migrate "$pid" "$2" 2>&1)
-	# shellcheck disable=SC2053
-	[[ $said == $expected ]] || fail "the move said: $said"
+	must_be "the output of the move" "$(on node1 cfs migrate "$pid" "$2" 2>&1)" ""
 	last_move "$1"
 	(($(image_mb "$1") < 16)) || fail "the memory was copied in the pause"
 }
@@ -53,8 +49,8 @@ finish
 step "memory that a device may write, and memory that is shared after a fork"
 for flag in "direct:it uses direct I/O" "forked:are shared between processes"; do
 	start 24 "${flag%%:*}"
-	said=$(on node1 cfs migrate "$pid" node2 2>&1)
-	[[ $said == *"was stopped while memory was copied"*"${flag#*:}"* ]] || fail "the move said: $said"
+	must_be "the output of the move" "$(on node1 cfs migrate "$pid" node2 2>&1)" ""
+	[[ $(lab log node1) == *"is stopped while memory is copied"*"${flag#*:}"* ]] || fail "the log lacks: ${flag#*:}"
 	is_intact
 	finish
 done

@@ -12,7 +12,7 @@ work=$(mktemp -d)
 lab up 3
 
 # A shell on node1 runs SCRIPT in /cluster, and prints what is expected on stdin.
-in_shell() { on node1 env "HAS_CHILDREN=$HAS_CHILDREN" bash -c "cd /cluster; $1" >"$work/said" 2>&1 </dev/null; diff - "$work/said" || fail "not as without a move"; }
+in_shell() { on node1 bash -c "cd /cluster; $1" >"$work/said" 2>&1 </dev/null; diff - "$work/said" || fail "not as without a move"; }
 
 step "a script with temporary files, a log, a directory and a FIFO, over two hops"
 on node1 bash -c 'cat >/cluster/script' <<'END'
@@ -192,7 +192,7 @@ with_script() # SCRIPT COMMANDS [WHAT STARTS IT]
 {
 	on node1 sh -c 'cat >/cluster/script' <<<'at() { touch "/cluster/at$1"; until [ -e "/cluster/go$1" ]; do sleep 0.05; done; }'$'\n'"$1"
 	in_shell 'rm -f at* go*; is_at() { until [ -e "at$1" ]; do sleep 0.05; done; }
-		to() { said=$(cfs migrate "${2:-$p}" "$1" 2>&1 >/dev/null); [[ -z $said || $said == $HAS_CHILDREN ]] || echo "$said"; }
+		to() { said=$(cfs migrate "${2:-$p}" "$1" 2>&1 >/dev/null); [[ -z $said ]] || echo "$said"; }
 		sleep 0.1; '"${3:-}"' bash /cluster/script >out 2>&1 </dev/null & p=$!; is_at 1; '"$2"
 }
 

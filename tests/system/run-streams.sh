@@ -49,8 +49,7 @@ step "an output that it shares loses nothing"
 gives $'one\ntwo\nthree' '{ echo one; cfs run --node node2 echo two; echo three; } >shared; cat shared'
 gives 6 '(for i in 1 2 3 4 5 6; do cfs run --node node2 echo $i & done >all) 2>&1 | cat; sort -u all | wc -l'
 
-step "a move warns if another process writes to the same pipe"
-gives $'1\n1\n0' '{ sleep 1001 & a=$!; sleep 1002 & b=$!
-	cfs migrate --dry-run $a node2 2>&1 | grep -c "process $b writes to the same pipe"
-	cfs migrate $a node2 2>&1 | grep -c "process $b writes to the same pipe"
-	kill $a; wait $a; cfs migrate $b node2 2>said; grep -c . said; kill $b; } </dev/null 2>/dev/null | cat'
+step "only a dry run mentions other writers to the same pipe"
+gives $'1\n0' '{ sleep 1001 & a=$!; sleep 1002 & b=$!
+	cfs migrate --dry-run $a node2 | grep -c "other writers to the same pipe"
+	cfs migrate $a node2 2>&1 | grep -c .; kill $a $b; } </dev/null 2>/dev/null | cat'

@@ -39,7 +39,7 @@ static void stop_to_leave(struct keeper *k, const char *obstacle)
 static void moved(void *ctx, int error, const char *reason)
 {
 	struct keeper *k = ctx;
-	char part[MOVE_WARNINGS_PART];
+	char warning[MOVE_WARNING_MAX];
 
 	k->is_moving = false;
 	k->all->nr_moving--;
@@ -48,8 +48,8 @@ static void moved(void *ctx, int error, const char *reason)
 		k->move_at_ms = uv_now(k->all->svc->loop) + AGENT_RETRY_MS;
 	else if (error && k->guest && k->stay.verdict == STAY_MOVE)
 		stop_to_leave(k, reason);
-	while (!error && warnings_next_part(&reason, part))
-		output_note(k->output, "warning about its move: %s", part);
+	while (!error && warnings_next(&reason, warning))
+		output_note(k->output, "warning about its move: %s", warning);
 	keeper_wake_agent(k->all);
 	keeper_unref(k);
 }

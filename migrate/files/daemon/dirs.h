@@ -12,7 +12,6 @@
 #include "migrate/process/rights.h"
 
 struct plan_devs;
-struct private_file;
 struct reasons;
 struct service;
 struct source;
@@ -22,7 +21,6 @@ struct tree;
 
 /* ---- the source (source_dirs.c) ---- */
 
-enum { DIRS_WARN_WATCHER, DIRS_WARN_ORDER, DIRS_WARN_SHM, DIRS_WARN_COPIES, DIRS_WARNINGS };
 #define DIRS_WARNING_MAX 640
 
 struct source_dirs {
@@ -40,7 +38,6 @@ struct source_dirs {
 	 * events. watches_transfer.c sets it.
 	 */
 	bool (*cut_watches)(struct source *s, const struct tree *tree);
-	char warnings[DIRS_WARNINGS][DIRS_WARNING_MAX]; /* "": none */
 };
 
 /* Valid from SOURCE_STAGE_CHECK on. */
@@ -59,10 +56,8 @@ void source_dirs_release(struct source *s);
 /* source_private.c */
 void source_private_check(struct source *s, struct reasons *reasons);
 void source_private_pack(struct source *s, struct reasons *reasons);
-/* source_warnings.c. [worker] TAKEN has the files below ROOT that go along. */
-void source_warnings_find(struct source *s, int root, const struct plan_devs *devs,
-			  struct private_file *taken);
-void source_warnings_tell(struct source *s);
+/* source_warnings.c. [worker] For a tree that leaves the node of its files. */
+void source_warn_of_watchers(struct source *s, const struct plan_devs *devs);
 
 /* ---- the target (target_dirs.c) ---- */
 

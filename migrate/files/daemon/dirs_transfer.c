@@ -5,13 +5,6 @@
 #include "migrate/move/source_state.h"
 #include "migrate/move/written.h"
 
-static void stay(struct source *s)
-{
-	source_dirs_thaw(s);
-	if (s->p.dry)
-		source_warnings_tell(s);
-}
-
 /* A batch job shares /tmp with its user's other jobs, so new files there need not be its own. */
 static void stopped(struct source *s)
 {
@@ -33,8 +26,7 @@ const struct transfer dirs_transfer = {
 			  [SOURCE_STAGE_STOPPED] = stopped },
 	.check_files = source_private_check,
 	.pack_files = source_private_pack,
-	.committed = source_warnings_tell,
-	.stays = stay,
+	.stays = source_dirs_thaw,
 	.source_release = source_dirs_release,
 	.unpack_files = target_dirs_unpack,
 	.target_stage = { [TARGET_STAGE_MOUNT] = target_dirs_mount_overlay,

@@ -441,7 +441,8 @@ static int check_data_dirs(struct choice *c)
 		reasons_add(c->reasons, "local-file: the job's home node is away, or has not got its local files back: see cfs status and this node's log");
 	for (size_t i = 0; i < c->s->tree.nr && !r; i++)
 		r = held_all(c->s->tree.procs[i].pid, check_at_home, c);
-	source_warnings_find(c->s, c->root, &c->devs, c->files);
+	if (!dirs->job)
+		source_warn_of_watchers(c->s, &c->devs);
 	return r;
 }
 
@@ -474,7 +475,7 @@ static int drop_log(void *files, const struct held *h)
 }
 
 /* A restart does not keep logs up to date. */
-static int warn_of_copies(struct choice *c)
+static int describe_copies(struct choice *c, char ret_text[DIRS_WARNING_MAX])
 {
 	_cleanup_files_ struct private_file *all = NULL;
 	int r = 0;
@@ -485,7 +486,7 @@ static int warn_of_copies(struct choice *c)
 		r = r ? r : private_set(&all, &e->f);
 	for (size_t i = 0; i < c->s->tree.nr && c->s->p.kind == SOURCE_MOVE && !r; i++)
 		r = held_fds(c->s->tree.procs[i].pid, drop_log, &all);
-	stale_copies_describe(all, c->dirs->warnings[DIRS_WARN_COPIES], DIRS_WARNING_MAX);
+	stale_copies_describe(all, ret_text, DIRS_WARNING_MAX);
 	return r;
 }
 
@@ -503,8 +504,12 @@ void source_private_check(struct source *s, struct reasons *reasons)
 		r = check_data_dirs(&c);
 	else if (!r && !c.devs.has_moved)
 		r = plan_as_copies(s, reasons);
-	if (!r && s->as_copies && s->p.kind == SOURCE_MOVE)
-		r = warn_of_copies(&c);
+	if (!r && s->as_copies && s->p.kind == SOURCE_MOVE) {
+		char text[DIRS_WARNING_MAX];
+
+		r = describe_copies(&c, text);
+		source_keep_warning(s, TRANSFER_dirs, text);
+	}
 	if (r)
 		reasons_add(reasons, "unknown: the private files of the process cannot be read: %s", strerror(-r));
 	choice_release(&c);
@@ -541,8 +546,8 @@ static int mark_log(void *ctx, const struct held *h)
 
 static int save_warning(struct choice *c)
 {
-	const char *text = c->dirs->warnings[DIRS_WARN_COPIES];
-	int r = warn_of_copies(c);
+	char text[DIRS_WARNING_MAX];
+	int r = describe_copies(c, text);
 
 	source_keep_warning(c->s, TRANSFER_dirs, c->left_out);
 	return r ? r : file_replace(c->s->images_path, SAVED_COPIES, text, strlen(text), 0600);

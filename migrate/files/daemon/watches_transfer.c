@@ -290,8 +290,8 @@ static void warn_if_uncut(struct source *s)
 
 	if (l && !l->is_cut && l->list.nr && returns(s))
 		source_warn(s,
-			    "process %d may learn of the last change to a file that it follows "
-			    "with inotify only at the next change",
+			    "process %d loses its unread inotify events: run touch -m on the files "
+			    "that it follows",
 			    l->list.v[0].pid);
 }
 

@@ -204,7 +204,9 @@ static void send_watch(struct homefs *fs, struct watched *w)
 	if (has_changed && S_ISREG(w->node->attr.mode))
 		wake(fs->watching, w);
 	if (has_changed && !is_modest(w))
-		warn(fs, w, "may have missed a change that was just made on its home node");
+		warn(fs, w,
+		     "may have missed a change that was just made on its home node: let it "
+		     "read the files again");
 	if (!r || (is_modest(w) && w->node->files))
 		return;
 	snprintf(
@@ -252,11 +254,12 @@ static void take_event(struct homefs *fs, const struct watch_event *e)
 
 	if (e->mask & IN_Q_OVERFLOW && all->table.nodes)
 		warn(fs, all->table.nodes,
-		     "has missed changes on its home node: they came too fast");
+		     "has missed changes on its home node, which came too fast: let it read the "
+		     "files again");
 	else if (e->mask == WATCH_OVERTAKEN)
 		warn_of_order(fs);
 	else if (w && e->mask & IN_UNMOUNT)
-		warn(fs, w, "its filesystem was unmounted on the home node");
+		warn(fs, w, "its filesystem was unmounted at home: mount it, and watch again");
 	else if (w && e->mask & IN_IGNORED)
 		w->is_gone = true;
 	else if (w)

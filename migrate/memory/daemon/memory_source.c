@@ -58,8 +58,7 @@ static const char *target_name(const struct source *s)
 	return service_node_name(s->svc, s->p.target);
 }
 
-/* The caller of a move that succeeds gets it as the reason. */
-__attribute__((format(printf, 2, 3))) static void tell_pause(struct source *s, const char *fmt, ...)
+__attribute__((format(printf, 2, 3))) static void log_pause(struct source *s, const char *fmt, ...)
 {
 	char why[REASON_MAX / 2];
 	va_list ap;
@@ -68,7 +67,6 @@ __attribute__((format(printf, 2, 3))) static void tell_pause(struct source *s, c
 	vsnprintf(why, sizeof(why), fmt, ap);
 	va_end(ap);
 	log_info("migrate", "pid %u is stopped while memory is copied, because %s", s->p.cpid, why);
-	source_warn(s, "it was stopped while memory was copied, because %s", why);
 }
 
 /* ---- a round ---- */
@@ -175,7 +173,7 @@ static void round_done(struct sender *m)
 		return;
 	}
 	if (!p->is_last_round && p->note[0])
-		tell_pause(m->s, "%s", p->note);
+		log_pause(m->s, "%s", p->note);
 	r = p->is_last_round && p->lazy ? memory_loan_record(m->s, p) : 0;
 	if (r)
 		source_fail(m->s, r, "cannot keep the memory on the source: %s", strerror(-r));
@@ -220,7 +218,7 @@ static void opened(void *ctx, int status, const void *msg)
 	if (status)
 		send_failed(m, status);
 	else if (*rep->problem)
-		tell_pause(m->s, "on %s %s", target_name(m->s), rep->problem);
+		log_pause(m->s, "on %s %s", target_name(m->s), rep->problem);
 	m->is_open = !status && !*rep->problem;
 	if (!m->is_open || has_failed(m)) {
 		release_stage(m);
@@ -273,12 +271,12 @@ static void prepare(struct source *s)
 	if (!precopy_is_worth_it(&s->tree))
 		return;
 	if (!transfer_is_at_target(s, TRANSFER_memory)) {
-		tell_pause(s, "%s runs an older version of CFS", target_name(s));
+		log_pause(s, "%s runs an older version of CFS", target_name(s));
 		return;
 	}
 	problem = track_kernel_problem();
 	if (problem) {
-		tell_pause(s, "on %s %s", service_node_name(s->svc, s->svc->conf.node_id), problem);
+		log_pause(s, "on %s %s", service_node_name(s->svc, s->svc->conf.node_id), problem);
 		return;
 	}
 	m = new_sender(s);

@@ -124,7 +124,9 @@ static void cannot_forward(struct source *s, uint32_t node, const char *why)
 	if (fs->has_sockets)
 		source_fail(s, -EOPNOTSUPP, "socket: %s %s", name, why);
 	else
-		source_warn(s, "127.0.0.1 and its new sockets then belong to %s, because %s %s",
+		source_warn(s,
+			    "127.0.0.1 and its new sockets then belong to %s, because %s %s: "
+			    "keep it at home if it needs that network",
 			    service_node_name(s->svc, s->p.target), name, why);
 }
 

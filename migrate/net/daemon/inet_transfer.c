@@ -161,9 +161,6 @@ static void check(struct source *s)
 	uv_timer_init(s->svc->loop, &is->timer);
 	is->timer.data = is;
 	list(s);
-	for (size_t i = 0; i < is->sockets.nr; i++)
-		if (is->sockets.v[i].is_mptcp)
-			source_warn(s, "its listeners change from MPTCP to TCP");
 }
 
 static void start_waiting(struct inet_source *is, uv_timer_cb poll)

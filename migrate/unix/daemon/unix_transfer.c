@@ -19,7 +19,6 @@
 #include "common/dir.h"
 #include "common/escape.h"
 #include "common/text_file.h"
-#include "migrate/unix/daemon/unix_named.h"
 #include "migrate/unix/daemon/unix_proxies.h"
 #include "migrate/unix/daemon/unix_router.h"
 #include "migrate/move/source_state.h"
@@ -179,8 +178,6 @@ static void warn_of_daemons(struct source *s)
 
 static void check(struct source *s)
 {
-	if (s->p.kind == SOURCE_MOVE && s->home == s->svc->conf.node_id)
-		unix_named_check(s);
 	if (s->p.kind == SOURCE_MOVE && s->p.guest && next_job_end(s, NULL))
 		warn_of_daemons(s);
 	if (s->p.kind != SOURCE_MOVE || !transfer_is_at_target(s, TRANSFER_unix_sockets))

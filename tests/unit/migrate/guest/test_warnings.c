@@ -31,26 +31,25 @@ Test(warnings, a_full_line_says_so_once)
 	cr_assert_str_eq(strrchr(all, '>'), ">; the log of its node has more warnings");
 }
 
-Test(warnings, parts_end_between_warnings)
+Test(warnings, they_come_out_one_by_one)
 {
-	char all[MOVE_WARNINGS_MAX] = "", again[MOVE_WARNINGS_MAX] = "", part[MOVE_WARNINGS_PART];
+	char all[MOVE_WARNINGS_MAX] = "", part[MOVE_WARNING_MAX];
 	int nr_parts = 0;
 
 	for (int i = 0; i < 20; i++)
 		warnings_add(all, numbered(i));
-	for (const char *rest = all; warnings_next_part(&rest, part); nr_parts++)
-		warnings_add(again, part);
-	cr_assert_str_eq(again, all);
-	cr_assert_eq(nr_parts, 3);
+	for (const char *rest = all; warnings_next(&rest, part); nr_parts++)
+		cr_assert_str_eq(part, numbered(nr_parts));
+	cr_assert_eq(nr_parts, 20);
 }
 
 Test(warnings, a_long_one_goes_on_in_the_next_part)
 {
-	char all[2001] = "", part[MOVE_WARNINGS_PART];
+	char all[2001] = "", part[MOVE_WARNING_MAX];
 	size_t len = 0;
 
 	memset(all, 'x', 2000);
-	for (const char *rest = all; warnings_next_part(&rest, part);)
+	for (const char *rest = all; warnings_next(&rest, part);)
 		len += strlen(part);
 	cr_assert_eq(len, 2000);
 }

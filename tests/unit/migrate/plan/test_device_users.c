@@ -6,22 +6,16 @@
 
 #include "migrate/plan/device_users.h"
 
-enum verdict { UNKNOWN, FINE, WARNED, REFUSED };
+enum verdict { MOVES, REFUSED };
 
 static enum verdict verdict_of(const char *command)
 {
 	char cmdline[256];
 	const size_t len = (size_t)snprintf(cmdline, sizeof(cmdline), "%s", command) + 1;
-	const struct device_user *user;
 
 	for (char *blank; (blank = memchr(cmdline, ' ', len));)
 		*blank = 0;
-	user = device_user_find(cmdline, cmdline, len);
-	if (!user)
-		return UNKNOWN;
-	if (!user->harm)
-		return FINE;
-	return user->is_certain ? REFUSED : WARNED;
+	return device_user_find(cmdline, cmdline, len) ? REFUSED : MOVES;
 }
 
 static void expect_all(enum verdict verdict, const char *const *commands)
@@ -39,22 +33,22 @@ Test(device_users, certain_harm)
 					      "xz -9e big", "unxz big.xz", NULL });
 }
 
-Test(device_users, possible_harm)
+Test(device_users, walkers_that_cross_filesystems)
 {
-	expect_all(WARNED, (const char *[]){ "tar czf a.tgz .", "tar -C x -cf a.tar .", "du -sh",
-					     "cp -a a b", "rsync -aH a b", "find .", "rm -rf x",
-					     "chown -R ann x", NULL });
+	expect_all(MOVES, (const char *[]){ "tar czf a.tgz .", "tar -C x -cf a.tar .", "du -sh",
+					    "cp -a a b", "rsync -aH a b", "find .", "rm -rf x",
+					    "chown -R ann x", NULL });
 }
 
 Test(device_users, no_harm)
 {
-	expect_all(FINE, (const char *[]){ "tar xzf cur.tgz", "tar -xf curves.tar", "tail -f log",
-					   "xz -2c big", "xz --keep big", "sh -x script",
-					   "grep x file", NULL });
+	expect_all(MOVES, (const char *[]){ "tar xzf cur.tgz", "tar -xf curves.tar", "tail -f log",
+					    "xz -2c big", "xz --keep big", "sh -x script",
+					    "grep x file", NULL });
 }
 
 Test(device_users, no_known_harm)
 {
-	expect_all(UNKNOWN, (const char *[]){ "cp a b", "cp -- -x b", "rsync -av x y",
-					      "python3 -xdev", "rm file", "", NULL });
+	expect_all(MOVES, (const char *[]){ "cp a b", "cp -- -x b", "rsync -av x y",
+					    "python3 -xdev", "rm file", "", NULL });
 }

@@ -55,22 +55,6 @@ Test(ipc, an_opaque_program_may_use_what_it_could_have_created)
 	cr_expect_not(may_use(IPC_CALLS_UNKNOWN, object(IPC_KIND_SHM, 1000, 0600, 200)));
 }
 
-static bool may_hold(unsigned calls, struct ipc_object o)
-{
-	const struct ipc_process p = { .rights = { .uid = 1000, .gid = 1000 }, .calls = calls };
-
-	return ipc_may_hold(&p, &o);
-}
-
-Test(ipc, only_a_program_with_calls_and_access_may_hold_an_id)
-{
-	cr_expect(may_hold(IPC_CALLS_UNKNOWN, object(IPC_KIND_MSG, 7, 0666, 1)));
-	cr_expect(may_hold(IPC_CALLS_SHM, object(IPC_KIND_SHM, 1000, 0600, 1)));
-	cr_expect_not(may_hold(IPC_CALLS_SHM, object(IPC_KIND_SEM, 1000, 0600, 1)));
-	cr_expect_not(may_hold(IPC_CALLS_UNKNOWN, object(IPC_KIND_SHM, 7, 0600, 1)));
-	cr_expect_not(may_hold(0, object(IPC_KIND_SHM, 1000, 0600, 1)));
-}
-
 static const struct ipc_mapping program = { .mem = -1, .is_program = true };
 static const struct ipc_mapping library = { .mem = -1 };
 

@@ -17,7 +17,7 @@
 #include "migrate/deputy/order.h"
 #include "migrate/dump/saved_signals.h"
 #include "migrate/move/source_state.h"
-#include "migrate/pids/daemon/pids_habits.h"
+#include "migrate/pids/daemon/pids_survey.h"
 #include "migrate/pids/daemon/pids_service.h"
 #include "migrate/pids/program.h"
 #include "migrate/plan/depends.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "migrate/pids/daemon/pids_habits.h"
+#include "migrate/pids/daemon/pids_survey.h"
 
 #include <errno.h>
 #include <fcntl.h>

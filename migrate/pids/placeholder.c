@@ -19,7 +19,7 @@
 
 #define NO_USER UINT32_MAX
 
-enum { EVICTION_VALUE = 0x63667370, EVICTION_TRIES = 2000, EVICTION_PAUSE_US = 1000 };
+enum { EVICTION_VALUE = 0x63667370, EVICTION_TRIES = 3500, EVICTION_PAUSE_US = 1000 };
 enum { PID_FIRST = 300, ASIDE_TRIES = 8 };
 
 /* Signals stay blocked until the keeper, which traces us by then, has named a user. */
@@ -142,18 +142,19 @@ static pid_t find(int pid_ns, pid_t pid)
 	return 0;
 }
 
-bool placeholder_evict(int pid_ns, pid_t pid)
+pid_t placeholder_evict(int pid_ns, pid_t pid)
 {
 	const pid_t process = find(pid_ns, pid);
+	const bool is_asked = process && !sigqueue(process, SIGURG,
+						   (union sigval){ .sival_int = EVICTION_VALUE });
+	pid_t child = job_clone_at(pid, 1);
 
-	if (!process || sigqueue(process, SIGURG, (union sigval){ .sival_int = EVICTION_VALUE }))
-		return false;
-	for (int i = 0; i < EVICTION_TRIES; i++) {
-		if (kill(process, 0))
-			return true;
+	/* The kernel frees the pid only after it has unmounted the copy in /proc. */
+	for (int i = 0; is_asked && child < 0 && errno == EEXIST && i < EVICTION_TRIES; i++) {
 		usleep(EVICTION_PAUSE_US);
+		child = job_clone_at(pid, 1);
 	}
-	return false;
+	return child;
 }
 
 bool placeholder_is_eviction(const siginfo_t *info)

@@ -42,10 +42,10 @@ bool placeholder_is_quiet(pid_t process);
 int placeholder_adopt(pid_t process, uint32_t uid);
 
 /*
- * For another program that needs PID in the pid namespace PID_NS, a descriptor. If a placeholder
- * has that pid, its keeper frees it for a moment. True if it has done so. Blocks.
+ * As fork(2), for another program whose children start in the pid namespace PID_NS, a descriptor.
+ * The child gets PID, and a placeholder that has this pid gives way. Blocks.
  */
-bool placeholder_evict(int pid_ns, pid_t pid);
+pid_t placeholder_evict(int pid_ns, pid_t pid);
 /* True for the signal by which placeholder_evict() asks. */
 bool placeholder_is_eviction(const siginfo_t *info);
 

@@ -6,7 +6,6 @@
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/sched.h>
 #include <poll.h>
 #include <sched.h>
 #include <signal.h>
@@ -164,8 +163,6 @@ static int make_terminal(struct relay_end *e, struct channel *c, int ret_fds[2])
 
 /* ---- processes ---- */
 
-enum { PID_FREE_MS = 1500 };
-
 /* Writes the number of each signal that it gets to SOCK, until SOCK is closed. */
 static _Noreturn void report_signals(const struct relay_end *e, int sock)
 {
@@ -187,12 +184,8 @@ static _Noreturn void report_signals(const struct relay_end *e, int sock)
 static int make_process(struct relay_end *e, const struct channel *c, int ret_fds[2])
 {
 	_cleanup_close_ int own_pids = -1, far = -1;
-	pid_t pid = (pid_t)c->spec.number;
-	struct clone_args args = { .exit_signal = SIGCHLD,
-				   .set_tid = (uintptr_t)&pid,
-				   .set_tid_size = 1 };
 	sigset_t all, before;
-	long child = -1;
+	pid_t child = -1;
 	int r;
 
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ret_fds))
@@ -203,15 +196,8 @@ static int make_process(struct relay_end *e, const struct channel *c, int ret_fd
 	privilege_raise();
 	own_pids = open("/proc/self/ns/pid", O_RDONLY | O_CLOEXEC);
 	if (own_pids >= 0 && !setns(e->job_pids, CLONE_NEWPID))
-		child = syscall(SYS_clone3, &args, sizeof(args));
+		child = placeholder_evict(e->job_pids, (pid_t)c->spec.number);
 	r = child < 0 ? -errno : 0;
-	if (r == -EEXIST && placeholder_evict(e->job_pids, pid))
-		/* The kernel frees the pid only after it has unmounted the copy in /proc. */
-		for (int ms = 0; r == -EEXIST && ms < PID_FREE_MS; ms++) {
-			usleep(1000);
-			child = syscall(SYS_clone3, &args, sizeof(args));
-			r = child < 0 ? -errno : 0;
-		}
 	if (child == 0)
 		report_signals(e, far);
 	setns(own_pids, CLONE_NEWPID);

@@ -470,7 +470,7 @@ static void drain_signals(struct jobd *j)
 static void run(struct jobd *j)
 {
 	while (!is_over(j) && !lease_has_expired(j)) {
-		const int timeout_ms = j->ended_at || j->private.nr_mounts || j->lease_until ? 1000 : -1;
+		const int timeout_ms = j->ended_at || j->private.nr_mounts || j->lease_until || (j->parent.pid && j->parent.is_dismissed) ? 1000 : -1;
 		struct pollfd p[] = {
 			{ .fd = j->listener, .events = POLLIN },
 			{ .fd = j->sigfd, .events = POLLIN },
@@ -503,6 +503,8 @@ static void run(struct jobd *j)
 		streams_pull(j, &j->relay.err);
 		note_group(j);
 		reap(j);
+		if (j->state == JOB_RUNNING)
+			job_parent_tend(&j->parent);
 		if (p[2].revents)
 			conn_readable(j);
 		if (p[0].revents)

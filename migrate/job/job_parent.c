@@ -12,6 +12,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "migrate/process/tree.h"
+
 struct report {
 	pid_t pid;
 	int status;
@@ -132,4 +134,26 @@ pid_t job_parent_wait(const struct job_parent *p, int *ret_status)
 		return 0;
 	*ret_status = r.status;
 	return r.pid;
+}
+
+/* In the job's /proc a copy covers the parent's directory, so that does not list its children. */
+bool job_parent_may_end(pid_t parent)
+{
+	_cleanup_dir_ DIR *proc = opendir("/proc");
+	const pid_t session = getsid(parent);
+	struct tree_proc p;
+
+	/* In the session of cfs-job, which adopts the children, no group is orphaned. */
+	if (!tree_proc_read(session, &p) && p.nspid == 1)
+		return true;
+	DIR_FOREACH_NUMBER(proc, pid)
+		if (pid != parent && getsid(pid) == session && !tree_proc_read(pid, &p) && p.state == 'T')
+			return false;
+	return true;
+}
+
+void job_parent_tend(const struct job_parent *p)
+{
+	if (p->pid && p->is_dismissed && job_parent_may_end(p->pid))
+		kill(p->pid, SIGKILL);
 }

@@ -132,16 +132,19 @@ void signals_flush(const struct jobd *j)
 		poll(&(struct pollfd){ .fd = j->pids, .events = POLLIN }, 1, FLUSH_MS);
 }
 
-static int signal_parent(const struct jobd *j, int signo)
+static int dismiss_parent(struct jobd *j)
 {
-	int r = can_signal(j);
+	const int r = can_signal(j);
 
-	if (!r && j->parent.pid)
-		tell_pids(j, JOB_PIDS_PARENT_ENDS);
-	return !r && j->parent.pid && kill(j->parent.pid, signo) ? -errno : r;
+	if (r || !j->parent.pid)
+		return r;
+	tell_pids(j, JOB_PIDS_PARENT_ENDS);
+	j->parent.is_dismissed = true;
+	job_parent_tend(&j->parent);
+	return 0;
 }
 
-int signals_send(const struct jobd *j)
+int signals_send(struct jobd *j)
 {
 	int signo = (int)j->in.args.signal.signo;
 	uint32_t by = (uint32_t)j->in.args.signal.by;
@@ -159,7 +162,7 @@ int signals_send(const struct jobd *j)
 	case JOB_TO_ALL:
 		return kill(-1, signo) ? -errno : 0;
 	case JOB_TO_PARENT:
-		return signal_parent(j, signo);
+		return dismiss_parent(j);
 	default:
 		return -EINVAL;
 	}

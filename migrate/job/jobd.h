@@ -109,7 +109,7 @@ bool streams_ended(const struct jobd *j);
 /* ---- job_signals.c ---- */
 
 /* JOB_SIGNAL and JOB_HANGUP. 0 or -errno. */
-int signals_send(const struct jobd *j);
+int signals_send(struct jobd *j);
 int signals_hang_up(struct jobd *j);
 /* Before cfs-job ends: waits until cfs-pids has the signals that the job has sent to processes at
  * home. */

@@ -10,6 +10,7 @@
 
 #include "common/clock.h"
 #include "common/log.h"
+#include "migrate/job/job_parent.h"
 #include "migrate/pids/proc_copy.h"
 #include "migrate/process/tree.h"
 
@@ -239,7 +240,9 @@ void placeholders_set_table(struct placeholders *all, const struct pid_table *ta
 	{
 		if (!p->entry.pid || continues(p, pid_table_find(table, p->entry.pid)))
 			continue;
-		end(p);
+		/* cfs-job ends a parent that has to stay for now. */
+		if (!p->is_parent || job_parent_may_end(p->process))
+			end(p);
 		*p = (struct placeholder){ 0 };
 	}
 	for (const struct pid_entry *e = table->v; e < table->v + table->nr; e++) {

@@ -72,6 +72,18 @@ static json_t *home_of(pid_t pid)
 	return json_string("");
 }
 
+static json_int_t oldest_child_start(pid_t pid)
+{
+	_cleanup_tree_ struct tree tree = { 0 };
+	uint64_t start = 0;
+
+	tree_read(&tree, pid);
+	for (size_t i = 1; i < tree.nr; i++)
+		if (tree.procs[i].state != 'Z' && (!start || tree.procs[i].start < start))
+			start = tree.procs[i].start;
+	return (json_int_t)start;
+}
+
 static void add(struct service *svc, json_t *list, const struct location *at,
 		const struct proc_status *st, const char *kind)
 {
@@ -84,13 +96,14 @@ static void add(struct service *svc, json_t *list, const struct location *at,
 
 	if (command)
 		json_array_append_new(list,
-				      json_pack("{sI sI sI ss ss ss sb sb so}", "pid",
+				      json_pack("{sI sI sI ss ss ss sb sb so sI}", "pid",
 						(json_int_t)route_cpid(svc, at), "parent", parent,
 						"uid", (json_int_t)st->uid[PROC_ID_REAL], "command",
 						ESCAPED_PATH(command), "kind", kind, "restart",
 						restart, "detached", !g && detached_is_job(at->pid),
 						"agent", is_agent(at->pid, command), "home",
-						home_of(at->pid)));
+						home_of(at->pid), "child_start",
+						oldest_child_start(at->pid)));
 }
 
 /* A job has more than one root if a process has outlived its parent. It stays if the job leaves. */

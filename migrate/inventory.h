@@ -10,6 +10,7 @@
  *   restart       "standby" or "tied" for a job of cfs run --restart, else "no"
  *   detached      true for the first process of a job of nohup, setsid, tmux or screen
  *   agent         true for a process that keeps keys or connections for its user's other processes
+ *   child_start   when its oldest living child started, in clock ticks since boot; 0 without one
  *   home          its variable HOME; "" if that is not known
  */
 #ifndef CFS_MIGRATE_INVENTORY_H

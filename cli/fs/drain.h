@@ -52,7 +52,7 @@ void drain_declared_jobs(struct drain *d, bool waits);
 
 /* ---- drain_move.c ---- */
 
-/* Moves the processes whose state is "movable", first those that look for others. */
+/* Moves the processes whose state is "movable", first those that may wait for others. */
 void drain_move(struct drain *d);
 
 /* ---- drain_show.c ---- */

@@ -90,20 +90,30 @@ static void move_one(struct drain *d, json_t *process, const char *position)
 	fflush(stdout);
 }
 
-/* A job that has moved finds the children of those that follow it, but not of earlier ones. */
+/*
+ * A job that has moved finds the children of those that follow it, but not of earlier ones. A job
+ * that waits has no children, or ones such as sleep that are younger than what it waits for.
+ */
+static bool moves_before(const json_t *a, const json_t *b)
+{
+	const json_int_t start_a = field_integer(a, "child_start"),
+			 start_b = field_integer(b, "child_start");
+
+	/* An older node reports no start, and lists this dependency only for waiters. */
+	if (start_a == start_b)
+		return drain_depends_on(a, "pids") && !drain_depends_on(b, "pids");
+	return !start_a || (start_b && start_a > start_b);
+}
+
 static json_t *next_to_move(const struct drain *d)
 {
-	json_t *process, *first = NULL;
+	json_t *process, *next = NULL;
 	size_t i;
 
-	json_array_foreach(d->processes, i, process) {
-		if (!field_is(process, "state", "movable"))
-			continue;
-		if (drain_depends_on(process, "pids"))
-			return process;
-		first = first ?: process;
-	}
-	return first;
+	json_array_foreach(d->processes, i, process)
+		if (field_is(process, "state", "movable") && (!next || moves_before(process, next)))
+			next = process;
+	return next;
 }
 
 void drain_move(struct drain *d)

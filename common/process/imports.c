@@ -143,31 +143,6 @@ bool imports_are_static(const struct imports *e)
 	return !first_segment(e, PT_INTERP);
 }
 
-/* Go's linker puts a note with this header into the first page. */
-bool imports_are_bypassed(int fd)
-{
-	static const char note[] = "\4\0\0\0Go\0";
-	char page[4096];
-	const ssize_t len = pread(fd, page, sizeof(page), 0);
-
-	return len > 0 && memmem(page, (size_t)len, note, sizeof(note));
-}
-
-size_t imports_read_constants(const struct imports *e, char *ret_bytes, size_t size)
-{
-	size_t len = 0;
-
-	for (const ElfW(Shdr) *s = e->sections; s < e->sections + e->head.e_shnum; s++) {
-		const size_t part = MIN(s->sh_size, size - len);
-
-		if (s->sh_type == SHT_PROGBITS &&
-		    (s->sh_flags & (SHF_ALLOC | SHF_WRITE | SHF_EXECINSTR)) == SHF_ALLOC &&
-		    pread(e->fd, ret_bytes + len, part, (off_t)s->sh_offset) == (ssize_t)part)
-			len += part;
-	}
-	return len;
-}
-
 int imports_read(struct imports *e, int fd)
 {
 	e->fd = fd;

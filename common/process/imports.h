@@ -37,9 +37,5 @@ bool imports_have(const struct imports *e, const char *name);
 enum import_use imports_use(struct imports *e, const char *name, int mem, uint64_t start);
 /* For a program: does it run without the dynamic linker? */
 bool imports_are_static(const struct imports *e);
-/* Is FD a Go program? Those make their system calls themselves. */
-bool imports_are_bypassed(int fd);
-/* Copies the first SIZE bytes of its read-only data, which has its strings. Returns how many. */
-size_t imports_read_constants(const struct imports *e, char *ret_bytes, size_t size);
 
 #endif

@@ -14,7 +14,6 @@
 #include "common/array.h"
 #include "common/cleanup.h"
 #include "common/dir.h"
-#include "common/process/imports.h"
 #include "common/text_file.h"
 #include "migrate/clocks/hook.h"
 #include "migrate/clocks/site.h"
@@ -157,39 +156,4 @@ int hook_reserve(const char *dir, struct sample *process, size_t nr_threads)
 		r = image_edit(dir, name, &core_entry__descriptor, rewind_thread, &s);
 	}
 	return r;
-}
-
-static bool is_go_or_32_bit(pid_t pid)
-{
-	_cleanup_close_ int exe = open(PROC_PATH("%d/exe", pid), O_RDONLY | O_CLOEXEC);
-	uint8_t class;
-
-	return exe >= 0 && (imports_are_bypassed(exe) ||
-			    (pread(exe, &class, 1, EI_CLASS) == 1 && class == ELFCLASS32));
-}
-
-bool hook_misses_calls(pid_t pid)
-{
-	__attribute__((cleanup(space_release))) struct space s = { .mem = -1 };
-
-	return !space_open(&s, pid) && !has_opted_out(pid) &&
-	       (!s.libc || has_cpu_timer(pid) || is_go_or_32_bit(pid));
-}
-
-bool hook_shifts_clocks(pid_t pid)
-{
-	return !has_opted_out(pid) && !hook_misses_calls(pid);
-}
-
-bool hook_misses_threads(pid_t pid)
-{
-	_cleanup_dir_ DIR *threads = tree_threads(pid);
-	struct proc_status status;
-	size_t nr = 0;
-
-	DIR_FOREACH_NUMBER(threads, tid)
-		if (++nr > HOOK_THREADS_MAX ||
-		    (!proc_status_read_thread(pid, tid, &status) && status.seccomp))
-			return true;
-	return false;
 }

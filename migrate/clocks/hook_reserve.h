@@ -10,11 +10,5 @@
  * empty mappings to the images in DIR. The threads follow PROCESS. 0 or -errno. Blocking.
  */
 int hook_reserve(const char *dir, struct sample *process, size_t nr_threads);
-/* Does the hook miss calls of PID, which has not opted out of it? Blocking. */
-bool hook_misses_calls(pid_t pid);
-/* Will the CPU clocks of PID be ahead of the kernel's after a move? Blocking. */
-bool hook_shifts_clocks(pid_t pid);
-/* Does the hook leave out the times of some threads of PID? Blocking. */
-bool hook_misses_threads(pid_t pid);
 
 #endif

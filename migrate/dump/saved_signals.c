@@ -44,29 +44,3 @@ int saved_signals_count(const char *images, pid_t nspid, unsigned counts[NSIG])
 	snprintf(name, sizeof(name), "core-%d.img", nspid);
 	return image_edit(images, name, &core_entry__descriptor, count_core, counts);
 }
-
-/* The image has no entries for SIGKILL and SIGSTOP. */
-static int note_handlers(void *ctx, ProtobufCMessage *msg)
-{
-	const TaskCoreEntry *task = ((CoreEntry *)msg)->tc;
-	uint64_t *handlers = ctx;
-	size_t i = 0;
-
-	for (int signo = 1; task && signo < NSIG && i < task->n_sigactions; signo++) {
-		const SaEntry *action = signo == SIGKILL || signo == SIGSTOP ?
-						NULL :
-						task->sigactions[i++];
-
-		if (action && action->flags & SA_SIGINFO && action->sigaction > (uintptr_t)SIG_IGN)
-			handlers[signo] = action->sigaction;
-	}
-	return 0;
-}
-
-int saved_signals_info_handlers(const char *images, pid_t nspid, uint64_t handlers[NSIG])
-{
-	char name[32];
-
-	snprintf(name, sizeof(name), "core-%d.img", nspid);
-	return image_edit(images, name, &core_entry__descriptor, note_handlers, handlers);
-}

@@ -22,7 +22,5 @@ siginfo_t saved_signals_get(const SignalQueueEntry *queue, size_t index);
  * into it, which must not be lost. 0 or -errno.
  */
 int saved_signals_count(const char *images, pid_t nspid, unsigned counts[NSIG]);
-/* Stores, by number, the address of each handler of NSPID that has SA_SIGINFO. 0 or -errno. */
-int saved_signals_info_handlers(const char *images, pid_t nspid, uint64_t handlers[NSIG]);
 
 #endif

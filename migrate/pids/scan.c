@@ -112,7 +112,7 @@ static bool are_alike(const struct home_process *a, const struct home_process *b
 {
 	return a->pid == b->pid && a->start_ticks == b->start_ticks && a->uid == b->uid &&
 	       a->saved_uid == b->saved_uid && a->is_minor == b->is_minor &&
-	       a->is_young == b->is_young && a->looks.identity == b->looks.identity;
+	       a->looks.identity == b->looks.identity;
 }
 
 int home_scan_read_boot(struct home_scan *scan)

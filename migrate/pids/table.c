@@ -8,7 +8,6 @@
 
 #include "common/by_id.h"
 #include "common/bytes.h"
-#include "migrate/pids/habits.h"
 
 enum {
 	JOBS_WITH_FULL_LIMITS = 8,
@@ -16,6 +15,8 @@ enum {
 	PID_AFTER_WRAP = 300,
 	HEAD_SIZE = 52,
 	ENTRY_SIZE = 24,
+	/* With these, an older node too lists new processes at once, and keeps the session id. */
+	LEGACY_FLAGS = 1 << 2 | 1 << 4,
 };
 
 static void add_number(uint32_t number, uint32_t *numbers, size_t *nr, size_t max)
@@ -45,26 +46,21 @@ void pid_table_find_numbers(const char *args, size_t len, uint32_t *numbers, siz
 	}
 }
 
+static uint32_t share_of(size_t limit, size_t jobs)
+{
+	return (uint32_t)(limit * JOBS_WITH_FULL_LIMITS / MAX(jobs, JOBS_WITH_FULL_LIMITS));
+}
+
 void pid_table_init(struct pid_table *t, uint32_t home, uint32_t uid, size_t jobs)
 {
-	const size_t shares = MAX(jobs, JOBS_WITH_FULL_LIMITS);
-
 	*t = (struct pid_table){
 		.home = home,
 		.uid = uid,
-		.own_max = (uint32_t)((size_t)PID_TABLE_OWN_MAX * JOBS_WITH_FULL_LIMITS / shares),
-		.others_max =
-			(uint32_t)((size_t)PID_TABLE_OTHERS_MAX * JOBS_WITH_FULL_LIMITS / shares),
+		.own_max = share_of(PID_TABLE_OWN_MAX, jobs),
+		.others_max = share_of(PID_TABLE_OTHERS_MAX, jobs),
+		.ahead_max = share_of(PID_TABLE_AHEAD_MAX, jobs),
+		.legacy_flags = LEGACY_FLAGS,
 	};
-}
-
-void pid_table_widen(struct pid_table *t, unsigned habits)
-{
-	t->habits = habits;
-	if (habits & HABIT_WAITS)
-		t->ahead_max = t->own_max * PID_TABLE_AHEAD_MAX / PID_TABLE_OWN_MAX;
-	if (habits & (HABIT_SEARCHES | HABIT_WAITS))
-		t->own_max = t->others_max = t->own_max * PID_TABLE_WIDE_MAX / PID_TABLE_OWN_MAX;
 }
 
 static const struct pid_entry *find_any(const struct pid_table *t, uint32_t pid)
@@ -117,32 +113,27 @@ static size_t room_for(const struct pid_table *t, uint32_t flags)
 
 bool pid_table_hampers_search(const struct pid_table *t)
 {
-	return t->habits & HABIT_SEARCHES && (!room_for(t, PID_OWN) || !room_for(t, 0));
+	for (const struct pid_entry *e = t->v; e < t->v + t->nr; e++)
+		if (!(e->flags & (PID_AHEAD | PID_RETIRED)) && !e->looks.identity)
+			return true;
+	return !room_for(t, PID_OWN) || !room_for(t, 0);
 }
 
 /* Adds processes with FLAGS up to their limit. */
-static void add_kind(struct pid_table *t, const struct home_view *view, uint32_t flags,
-		     bool with_young)
+static void add_kind(struct pid_table *t, const struct home_view *view, uint32_t flags)
 {
 	size_t room = room_for(t, flags);
 
 	for (size_t i = 0; i < view->nr && room; i++)
-		if (is_candidate(t, &view->v[i], flags) && (with_young || !view->v[i].is_young))
+		if (is_candidate(t, &view->v[i], flags))
 			room -= add(t, &view->v[i]);
 }
 
-size_t pid_table_fill(struct pid_table *t, const struct home_view *view)
+void pid_table_fill(struct pid_table *t, const struct home_view *view)
 {
-	size_t left_out = 0;
-
 	t->boot = view->boot;
-	add_kind(t, view, PID_OWN, true);
-	add_kind(t, view, 0, true);
-	for (size_t i = 0; i < view->nr; i++)
-		if (is_candidate(t, &view->v[i], PID_OWN) ||
-		    (t->habits & HABIT_SEARCHES && is_candidate(t, &view->v[i], 0)))
-			left_out += !find_any(t, view->v[i].pid);
-	return left_out;
+	add_kind(t, view, PID_OWN);
+	add_kind(t, view, 0);
 }
 
 /* ---- home's next pids ---- */
@@ -225,9 +216,7 @@ bool pid_table_update(struct pid_table *t, const struct home_view *view)
 	t->nr = kept;
 	if (t->boot != view->boot)
 		t->since_ticks = 0;
-	t->boot = view->boot;
-	add_kind(t, view, PID_OWN, true);
-	add_kind(t, view, 0, t->habits & (HABIT_SEARCHES | HABIT_WAITS));
+	pid_table_fill(t, view);
 	add_ahead(t, view);
 	return has_changed || t->nr != kept;
 }
@@ -293,7 +282,7 @@ size_t pid_table_pack(const struct pid_table *t, uint8_t ret_bytes[PID_TABLE_PAC
 	put_le32(ret_bytes + 32, t->others_max);
 	put_le32(ret_bytes + 36, t->ahead_max);
 	put_le32(ret_bytes + 40, t->gid);
-	put_le32(ret_bytes + 44, t->habits);
+	put_le32(ret_bytes + 44, t->legacy_flags);
 	put_le32(ret_bytes + 48, t->spare);
 	for (size_t i = 0; i < t->nr; i++, p += ENTRY_SIZE) {
 		put_le32(p, t->v[i].pid);
@@ -322,7 +311,7 @@ int pid_table_unpack(const void *bytes, size_t len, struct pid_table *ret_table)
 		.others_max = get_le32(head + 32),
 		.ahead_max = MIN(get_le32(head + 36), PID_TABLE_AHEAD_MAX),
 		.gid = get_le32(head + 40),
-		.habits = get_le32(head + 44),
+		.legacy_flags = get_le32(head + 44),
 		.spare = get_le32(head + 48),
 	};
 	for (const uint8_t *p = head + HEAD_SIZE; p < head + len; p += ENTRY_SIZE) {

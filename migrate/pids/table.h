@@ -11,11 +11,10 @@
 #include <stdint.h>
 
 enum {
-	PID_TABLE_OWN_MAX = 96, /* processes of the job's user */
-	PID_TABLE_OTHERS_MAX = 48,
+	PID_TABLE_OWN_MAX = 224, /* processes of the job's user */
+	PID_TABLE_OTHERS_MAX = 224,
 	PID_TABLE_NAMED_MAX = 32, /* beyond those, the ones that the job's arguments name */
-	PID_TABLE_WIDE_MAX = 224, /* both limits, for a job that searches or waits (habits.h) */
-	PID_TABLE_AHEAD_MAX = 64, /* home's next pids, for a job that waits */
+	PID_TABLE_AHEAD_MAX = 64, /* home's next pids */
 	PID_TABLE_MAX = 640, /* leaves room for retired entries, and for those of pid files */
 	PID_TABLE_PACKED_MAX = 52 + 24 * PID_TABLE_MAX,
 };
@@ -49,7 +48,7 @@ struct pid_table {
 	uint32_t home, uid, gid;
 	uint32_t has_root; /* a process of the job runs as root */
 	uint32_t own_max, others_max, ahead_max;
-	uint32_t habits; /* HABIT_* */
+	uint32_t legacy_flags; /* only older versions read these; bits 0 to 18 are reserved */
 	uint32_t spare; /* a pid that neither the job nor home has */
 	uint32_t nr;
 	struct pid_entry v[PID_TABLE_MAX];
@@ -61,7 +60,7 @@ struct home_process {
 	uint32_t uid, saved_uid; /* the users who may signal it */
 	bool is_minor; /* a kernel thread, a helper of CFS, or in another pid namespace */
 	bool is_nested; /* only the last of these */
-	bool is_young; /* it may be one of many that end at once */
+	bool is_young; /* it may still change its name, so each scan reads it */
 	uint64_t start_ticks;
 	struct pid_looks looks;
 	uint64_t inode; /* for scan.c */
@@ -84,15 +83,10 @@ void pid_table_find_numbers(const char *args, size_t len, uint32_t *numbers, siz
 			    size_t max);
 /* Sets the limits, which shrink with the number of JOBS that have left home. */
 void pid_table_init(struct pid_table *t, uint32_t home, uint32_t uid, size_t jobs);
-/* For a job that has HABITS. Call it once, after pid_table_init(). */
-void pid_table_widen(struct pid_table *t, unsigned habits);
 /* Adds P whatever the limits are, unless it is there. */
 void pid_table_add_named(struct pid_table *t, const struct home_process *p);
-/*
- * The first selection. VIEW must not contain the job's own processes. Returns how many processes of
- * the job's user did not fit; for a job that searches, of any user.
- */
-size_t pid_table_fill(struct pid_table *t, const struct home_view *view);
+/* The first selection. VIEW must not contain the job's own processes. */
+void pid_table_fill(struct pid_table *t, const struct home_view *view);
 /*
  * An entry goes only when its process has ended. Returns true if the table has changed in more than
  * `activity`.
@@ -102,7 +96,7 @@ bool pid_table_update(struct pid_table *t, const struct home_view *view);
 void pid_table_update_one(struct pid_table *t, const struct home_view *view, uint32_t pid);
 /* Makes T agree with FROM about PID. 1 if T has changed, 0, or -ENOSPC. */
 int pid_table_copy_entry(struct pid_table *t, const struct pid_table *from, uint32_t pid);
-/* Is a job that searches at one of its limits? */
+/* Is T at one of its limits, or does it lack the name of a process? */
 bool pid_table_hampers_search(const struct pid_table *t);
 /* Does a node that has the table KNOWN lack an up-to-date copy of E's files in /proc? */
 bool pid_entry_is_news(const struct pid_entry *e, const struct pid_table *known);

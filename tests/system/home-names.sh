@@ -20,10 +20,10 @@ start()
 		until [ -s /tmp/pid ]; do sleep 0.05; done; cat /tmp/pid' sh "$@"
 }
 
-# The job runs each question as a script. So a move sees only the words in $1.
+# The job runs each question as a script.
 start_job()
 {
-	job=$(start "${user[@]}" sh -c "$1"'
+	job=$(start "${user[@]}" sh -c '
 		while sleep 0.05; do
 			if [ -e question ]; then mv question asked; sh asked >reply; mv reply answer; fi
 		done')
@@ -49,7 +49,7 @@ step "the job sees names, arguments and owners from the first moment, wherever i
 own=$(start "${user[@]}" /cluster/w/worker 1000)
 other=$(start "${stranger[@]}" /cluster/w/worker 1001)
 eventually 5 "both run" runs "$other" worker
-start_job :
+start_job
 parent=$(on node1 ps -o ppid= -p "$job" | tr -d ' ')
 for node in node2 node3 node1 node2; do
 	move "$node"
@@ -98,23 +98,20 @@ hand_over() # DIRECTORY CHECK EXPECTED COMMAND...
 	must_be "what the job saw of new processes" "$(answer)" "$3"
 }
 
-step "a pid in a local file is found at once, even beyond the limits"
-on node1 "${stranger[@]}" sh -c 'for i in $(seq 60); do setsid sleep 1000 & done </dev/null >/dev/null 2>&1'
-eventually 15 "the table is full" answers '[ $(pgrep -cu 1501) -gt 30 ] && echo full' full
-hand_over /tmp/w 'stat -c %u /proc/$p' 1501 "${stranger[@]}"
-must_be "warnings" "$(errors)" ""
-
 step "a pid that only the job knows is warned of when it goes into a local file"
 gives 'echo $$ $(hostname) >/tmp/w/host.lock; echo $$ >/tmp/w/lock.$(hostname); sleep 1' ""
 gives "echo $job >/tmp/w/job.pid; echo $own >/tmp/w/own.pid; echo 31999 >/tmp/w/count" ""
 must_be "warnings" "$(errors)" ""
-gives 'echo $$ >/tmp/w/new.pid; sleep 1' ""
+put 'echo $$ >/tmp/w/new.pid; until [ -e checked ]; do sleep 0.1; done'
 eventually 5 "the warning comes" has_warned "in /tmp/w/new.pid is valid only in this job"
+has_ended "$(on node1 cat /tmp/w/new.pid)" || fail "home finds the process of the pid file"
+on node1 touch /cluster/w/checked
+answer
 on node1 kill "$job"
 eventually 10 "the job ends" has_ended "$job"
 
-step "a job that waits for pids finds a new one at once, however it learns it"
-start_job ': kill -0 $p'
+step "a job finds a new process at once, however it learns the pid"
+start_job
 move node2
 eventually 10 "the job has home's next pids" answers '[ $(pgrep -cx cfs-pids) -gt 60 ] && echo yes' yes
 hand_over /cluster/w 'kill -0 $p && echo found' found "${user[@]}"
@@ -126,12 +123,35 @@ used=$(on node1 sh -c 'sleep 1; a=$(cat /proc/sys/kernel/ns_last_pid); sleep 3
 ((used < 400)) || fail "node1 has used $used pids in 3 s"
 on node1 kill "$job"
 
-step "a job that searches is told when home gets more processes than it finds"
-start_job ': pgrep'
-move node2
-on node1 "${stranger[@]}" sh -c 'for i in $(seq 170); do setsid sleep 1000 & done </dev/null >/dev/null 2>&1'
-eventually 10 "the warning comes" has_warned "more processes than a search by name finds"
-on node1 sh -c "kill $job; pkill -u 1501"
+step "globalview shows the same helpers, however many processes run at home"
+crowd() { on node1 "${@:2}" sh -c 'for i in $(seq $0); do setsid sleep 1h & done </dev/null >/dev/null 2>&1' "$1"; } # COUNT COMMAND...
+has_placeholders() { (($(on node2 pgrep -cx cfs-pids) > $1)); }
+shows_only_keeper() { [[ $(on "$1" globalview ps -eo comm= | grep -cx cfs-pids) == 1 ]]; }
+eventually 10 "the last job has ended" on node1 sh -c '! pgrep -x cfs-pids >/dev/null'
+on node1 truncate -s 0 /cluster/w/errors
+crowd 230 "${user[@]}"
+start_job
+must_be "the warnings of the move" "$(on node1 cfs migrate "$job" node2 2>&1 >/dev/null)" ""
+at=node2
+has_placeholders 224 || fail "the user's processes have no placeholders"
+shows_only_keeper node1 || fail "globalview shows placeholders at home"
+crowd 420 "${stranger[@]}"
+eventually 30 "the table is at both limits" has_placeholders 448
+shows_only_keeper node2 || fail "globalview shows placeholders on the job's node"
+
+step "a pid in a local file is found at once, even beyond the limits"
+hand_over /tmp/w 'stat -c %u /proc/$p' 1501 "${stranger[@]}"
+must_be "warnings" "$(errors)" ""
+
+step "a job is warned when its search misses processes"
+gives '[ $(pgrep -cu 1501) -lt 420 ] && echo fewer' fewer
+eventually 10 "the warning comes" has_warned "does not see all those of its home node"
+
+step "and when it misses the process of a pid file"
+on node1 sh -c 'for p in $(pgrep -fx "sleep 1h"); do echo $p >/tmp/w/many.$p; done'
+gives 'for f in /tmp/w/many.*; do read -r p <$f; [ -d /proc/$p ] || { echo missed; break; }; done' missed
+eventually 10 "the warning comes" has_warned "it has been told of too many processes"
+on node1 sh -c "kill $job; pkill -u 1501; pkill -fx 'sleep 1h'"
 
 step "a process that starts during the move exists when the job goes on"
 early=$(start "${user[@]}" bash -c 'until [ -e moving ]; do sleep 0.05; done

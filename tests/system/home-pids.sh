@@ -170,29 +170,6 @@ if said=$(on node2 cfs migrate --dry-run "$(on node2 globalview pgrep -x tail)" 
 fi
 [[ $said == *"another process of its job"* ]] || fail "the refusal says: $said"
 
-step "a move warns of a script that writes pid files, or searches more processes than it finds"
-is_warned() # SCRIPT-LINE WARNING
-{
-	local pid said flag
-	on node1 sh -c 'printf "cd /; sleep 1000\n%s\n" "$1" >/cluster/w/script' sh "$1"
-	pid=$(start "${user[@]}" bash script)
-	eventually 5 "the script runs" on node1 pgrep -P "$pid" >/dev/null
-	for flag in --dry-run --; do
-		said=$(on node1 cfs migrate "$flag" "$pid" node2 2>&1 >/dev/null)
-		# shellcheck disable=SC2053
-		[[ $said == $2 ]] || fail "for '$1', cfs migrate $flag said: $said"
-	done
-	on node1 kill "$pid"
-}
-is_warned 'pgrep make' "$HAS_CHILDREN"
-crowd=$(start setpriv --reuid 1501 sh -c 'trap "kill 0" TERM; for i in $(seq 230); do sleep 1000 & done; wait')
-eventually 10 "more processes run than a job finds" on node1 sh -c '[ "$(pgrep -cu 1501)" -gt 230 ]'
-is_warned 'pgrep make' "*looks for processes by name*"
-on node1 kill "$crowd"
-is_warned 'make & echo $! >make.pid' "*writes pid files*"
-is_warned 'make & p=$!; printf %s "$p" | tee make.pid' "*writes pid files*"
-is_warned 'make & wait $!' "$HAS_CHILDREN"
-
 step "after a reboot of home, only what has moved still exists"
 on node1 kill "$own"
 own=$(start "${user[@]}" sleep 1000)

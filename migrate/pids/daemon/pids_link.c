@@ -46,10 +46,12 @@ struct pids_link {
 	const struct watch *watch; /* the call whose answer counts; NULL: none */
 	bool has_namespaces; /* cfs-job has made them its own */
 	bool is_restored;
+	dev_t proc; /* the job's /proc, once it is watched for searches; else 0 */
 	bool has_warned; /* of a search beyond the limits */
 	bool has_missed; /* a signal has gone to an expected pid that had no process */
 	bool has_signal, is_signalling;
 	uint32_t serial, told_serial, done_serial; /* the table's; sent; in effect */
+	uint32_t move_serial; /* of the table that a move has set */
 	int error; /* that cfs-pids has reported */
 	pid_t parent; /* for the next packet */
 	struct keeper_signal signal;
@@ -87,17 +89,23 @@ static void report(struct pids_link *l)
 	}
 }
 
-void pids_link_await(struct pids_link *l, pids_link_ready ready, void *ctx)
+static void await_serial(struct pids_link *l, uint32_t serial, pids_link_ready ready, void *ctx)
 {
-	const bool is_done = l->sock < 0 || l->done_serial == l->serial;
+	const bool is_done = l->sock < 0 || (int32_t)(l->done_serial - serial) >= 0;
 	struct waiter *w = is_done ? NULL : malloc(sizeof(*w));
 
 	if (!w) {
 		ready(ctx, is_done ? l->error : -ENOMEM);
 		return;
 	}
-	*w = (struct waiter){ l->serial, ready, ctx, NULL };
+	*w = (struct waiter){ serial, ready, ctx, NULL };
 	LL_APPEND(l->waiters, w);
+}
+
+/* Home's first update brings its next pids, whose placeholders must not prolong the pause. */
+void pids_link_await(struct pids_link *l, pids_link_ready ready, void *ctx)
+{
+	await_serial(l, l->move_serial, ready, ctx);
 }
 
 /* Named after the cfs-job, because a move that is tried again has the same job id. */
@@ -160,11 +168,28 @@ static int set_table(struct pids_link *l, const struct pid_table *table,
 		proc_copies_prune(l->copies, &l->table, table);
 		r = proc_copies_unpack(l->copies, table, copies);
 	}
+	if (l->is_restored && !l->proc && pid_table_hampers_search(table))
+		l->proc = pids_searches_watch(&l->links->searches, l->job);
 	l->table = *table;
 	l->serial++;
 	if (l->sock >= 0)
 		tell_table(l);
 	return r;
+}
+
+/* cfs-job itself lists /proc to find the job's processes. */
+static void warn_of_search(void *ctx, dev_t proc, pid_t by)
+{
+	const struct pids_links *links = ctx;
+	struct pids_link *l;
+
+	LL_SEARCH_SCALAR(links->list, l, proc, proc);
+	if (!l || by == l->job || l->has_warned || !pid_table_hampers_search(&l->table))
+		return;
+	l->has_warned = true;
+	tell_user("migrate", tell_user_of_job(l->job),
+		  "the job has listed processes, and does not see all those of its home node: "
+		  "use globalview ps or globalview pgrep");
 }
 
 /* ---- calls to home ---- */
@@ -179,15 +204,8 @@ static void call_ended(struct pids_link *l, int status)
 static void update(struct pids_link *l, const struct pid_table *table,
 		   const struct wire_blob *copies)
 {
-	const bool is_news = !l->has_warned && pid_table_hampers_search(table) &&
-			     !pid_table_hampers_search(&l->table);
 	const int r = set_table(l, table, copies);
 
-	l->has_warned |= is_news;
-	if (is_news)
-		tell_user("migrate", tell_user_of_job(l->job),
-			  "the job's home node now has more processes than a search by name finds: "
-			  "use globalview pgrep");
 	if (r)
 		log_warn("migrate", "cannot show cfs-job %d the names of the processes at home: %s",
 			 l->job, strerror(-r));
@@ -216,7 +234,7 @@ static void take_one(const struct watch *w, const struct pid_table *answer,
 	if (r < 0)
 		pids_question_answer(w->question, r);
 	else
-		pids_link_await(l, learnt, w->question);
+		await_serial(l, l->serial, learnt, w->question);
 }
 
 /* Without an answer the table stays: the processes may still run. */
@@ -573,6 +591,7 @@ int pids_link_set(struct pids_links *links, const struct guest *g, const struct 
 		return r;
 	l->is_restored = is_restored;
 	l->parent = is_restored ? find_parent(g, table->home) : 0;
+	l->move_serial = l->serial + 1;
 	return set_table(l, table, copies);
 }
 
@@ -581,7 +600,7 @@ void pids_link_vacate(struct pids_link *l)
 	for (size_t i = 0; i < l->table.nr; i++)
 		l->table.v[i].flags |= PID_HELD_BACK;
 	l->table.spare = 0;
-	l->serial++;
+	l->move_serial = ++l->serial;
 	tell_table(l);
 }
 
@@ -600,6 +619,7 @@ void pids_links_start(struct pids_links *links, struct service *svc)
 	_cleanup_dir_ DIR *dir = opendir(svc->jobs_dir);
 
 	links->svc = svc;
+	links->searches = (struct pids_searches){ svc->loop, warn_of_search, links };
 	DIR_FOREACH(dir, e) {
 		char *suffix;
 		const pid_t job = (pid_t)strtol(e->d_name, &suffix, 10);

@@ -7,6 +7,7 @@
 #define CFS_MIGRATE_PIDS_LINK_H
 
 #include "migrate/guest/guest.h"
+#include "migrate/pids/daemon/pids_searches.h"
 #include "migrate/pids/table.h"
 
 struct pids_link;
@@ -15,6 +16,7 @@ struct pids_link;
 struct pids_links {
 	struct service *svc;
 	struct pids_link *list;
+	struct pids_searches searches;
 };
 
 /* ERROR is 0 if the placeholders exist. */
@@ -32,7 +34,7 @@ int pids_link_set(struct pids_links *links, const struct guest *g, const struct 
 		  const struct wire_blob *copies, bool is_restored);
 /* Ends all placeholders until the next pids_link_set(). */
 void pids_link_vacate(struct pids_link *l);
-/* Calls READY, perhaps at once, when the table is in effect. */
+/* Calls READY, perhaps at once, when the last of those two calls is in effect. */
 void pids_link_await(struct pids_link *l, pids_link_ready ready, void *ctx);
 /* NULL: not known yet. */
 const struct pid_table *pids_link_table(const struct pids_link *l);

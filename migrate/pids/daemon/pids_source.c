@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -13,18 +12,13 @@
 #include "common/by_id.h"
 #include "common/cleanup.h"
 #include "common/file.h"
+#include "common/log.h"
 #include "common/proc.h"
 #include "migrate/deputy/order.h"
-#include "migrate/dump/saved_signals.h"
 #include "migrate/move/source_state.h"
-#include "migrate/pids/daemon/pids_survey.h"
 #include "migrate/pids/daemon/pids_service.h"
-#include "migrate/pids/program.h"
+#include "migrate/pids/daemon/pids_survey.h"
 #include "migrate/plan/depends.h"
-
-#define READS_SENDER \
-	"may read a signal's sender, and one from outside the job will have another si_pid and " \
-	"si_code: move a parent of both"
 
 enum {
 	PID_MAX_LEAST = 32768,
@@ -32,7 +26,7 @@ enum {
 };
 
 struct leaving {
-	struct tree_habits habits;
+	struct pids_survey survey;
 	struct pid_table table; /* home 0: the job has none */
 	struct pid_table prepared; /* that the target has */
 	bool has_clash; /* the tree has taken a pid of that one */
@@ -57,15 +51,13 @@ static void count_job(void *ctx, const char *id)
 }
 
 /* A tree that root has started for a user, as with su, counts as that user's. */
-static void init_table(const struct source *s, const struct tree_habits *habits,
-		       struct pid_table *t)
+static void init_table(const struct source *s, struct pid_table *t)
 {
 	struct proc_status status;
 	size_t jobs = 0;
 
 	jobs_each_away_job(s->svc->registry, count_job, &jobs);
 	pid_table_init(t, s->svc->conf.node_id, 0, jobs);
-	pid_table_widen(t, habits->all);
 	for (size_t i = 0; i < s->tree.nr; i++) {
 		if (proc_status_read(s->tree.procs[i].pid, &status))
 			continue;
@@ -83,8 +75,8 @@ static void add_named(struct pid_table *t, const struct home_view *view, uint32_
 		pid_table_add_named(t, p);
 }
 
-/* For a tree that leaves home. Returns how many of the processes are left out, or -errno. */
-static int make_table(const struct source *s, const struct tree_habits *habits, struct pid_table *t)
+/* For a tree that leaves home. 0 or -errno. */
+static int make_table(const struct source *s, const struct pids_survey *survey, struct pid_table *t)
 {
 	struct pids_home *home = &s->svc->pids->home;
 	_cleanup_free_ struct home_process *others = NULL;
@@ -98,15 +90,15 @@ static int make_table(const struct source *s, const struct tree_habits *habits, 
 		return r;
 	view.v = others;
 	view.boot = home->scan.view.boot;
-	init_table(s, habits, t);
+	init_table(s, t);
 	add_named(t, &view, (uint32_t)tree_parent(s->p.root));
-	for (size_t i = 0; i < habits->nr_numbers; i++)
-		add_named(t, &view, habits->numbers[i]);
-	r = (int)pid_table_fill(t, &view);
+	for (size_t i = 0; i < survey->nr_numbers; i++)
+		add_named(t, &view, survey->numbers[i]);
+	pid_table_fill(t, &view);
 	/* So no update adds the tree's own stub. */
 	for (size_t i = 0; i < s->tree.nr; i++)
 		t->since_ticks = MAX(t->since_ticks, s->tree.procs[i].start + 1);
-	return r;
+	return 0;
 }
 
 /* As make_table(), for any tree. -ENOENT: its job has never seen the processes of its home. */
@@ -115,7 +107,7 @@ static int get_table(const struct source *s, struct leaving *v)
 	const struct pid_table *current = link_of(s) ? pids_link_table(link_of(s)) : NULL;
 
 	if (!s->p.guest)
-		return make_table(s, &v->habits, &v->table);
+		return make_table(s, &v->survey, &v->table);
 	if (!current)
 		return -ENOENT;
 	v->table = *current;
@@ -133,35 +125,26 @@ static bool has_process(const struct tree *tree, pid_t nspid)
 }
 
 /*
- * The number of the root's session, if the tree asks for it and the target must make it anew; else
- * 0. -EOPNOTSUPP: that cannot be done (docs/design/migration.md).
+ * The id of the root's session, if the target must make it anew and can do so
+ * (docs/design/migration.md); else 0.
  */
-static pid_t session_to_make(const struct source *s, const struct leaving *v)
+static pid_t session_to_make(const struct source *s)
 {
 	const pid_t leader = getsid(s->p.root);
 	struct proc_status root;
 
-	if (!((v->habits.all | v->table.habits) & HABIT_ASKS_SESSION) ||
-	    proc_status_read(s->p.root, &root) || root.nssid <= 1 ||
+	if (proc_status_read(s->p.root, &root) || root.nssid <= 1 ||
 	    has_process(&s->tree, root.nssid))
 		return 0;
 	if (tree_terminal(s->p.root) || plan_tty_streams(s->p.root) ||
-	    tree_has_leader(&s->tree, root.nssid) || !transfer_is_understood(s, TRANSFER_pids) ||
-	    (leader != root.ppid && !kill(leader, 0)))
-		return -EOPNOTSUPP;
+	    tree_has_leader(&s->tree, root.nssid) || (leader != root.ppid && !kill(leader, 0)))
+		return 0;
 	return root.nssid;
-}
-
-static bool leaves_group_leader(const struct source *s)
-{
-	struct proc_status root;
-
-	return !proc_status_read(s->p.root, &root) && !has_process(&s->tree, root.nspgid);
 }
 
 /* ---- refusals and warnings ---- */
 
-static bool has_number(const struct tree_habits *n, uint32_t pid)
+static bool has_number(const struct pids_survey *n, uint32_t pid)
 {
 	for (size_t i = 0; i < n->nr_numbers; i++)
 		if (n->numbers[i] == pid)
@@ -170,7 +153,7 @@ static bool has_number(const struct tree_habits *n, uint32_t pid)
 }
 
 /* A part of a job gets no placeholders for the rest of that job, except for its parent. */
-static void check_rest_of_job(struct source *s, const struct tree_habits *named)
+static void check_rest_of_job(struct source *s, const struct pids_survey *named)
 {
 	_cleanup_tree_ struct tree job = { 0 };
 	const pid_t parent = tree_parent(s->p.root);
@@ -188,7 +171,7 @@ static void check_rest_of_job(struct source *s, const struct tree_habits *named)
 	}
 }
 
-static void check_older_target(struct source *s, const struct tree_habits *named,
+static void check_older_target(struct source *s, const struct pids_survey *named,
 			       const struct pid_table *t)
 {
 	struct tree_proc parent = { 0 };
@@ -204,57 +187,26 @@ static void check_older_target(struct source *s, const struct tree_habits *named
 				    service_node_name(s->svc, s->p.target), e->pid);
 }
 
-static void check_waiters(struct source *s, const struct tree_waiters *w)
+/* Another user must not be able to prevent the move. */
+static void check_waiters(struct source *s, const struct pids_survey *survey)
 {
-	char list[TREE_WAITERS_MAX * sizeof(", 4194304")] = "";
+	const struct tree_waiters *own = &survey->own_waiters, *other = &survey->other_waiters;
 
-	if (w->nr_sure > 1 || (w->sure && !s->p.waiter_leaves))
+	if (own->nr > 1 || (own->nr && !s->p.waiter_leaves))
 		source_fail(s, -EOPNOTSUPP,
 			    "process %d" WAITER_STAYS "%d in its arguments, which "
 			    "would seem to have ended: move process %d first, or wait until the "
 			    "child has ended",
-			    w->sure, w->child, w->sure);
-	for (size_t i = 0; i < MIN(w->nr, TREE_WAITERS_MAX); i++)
-		snprintf(list + strlen(list), sizeof(list) - strlen(list), "%s%d", i ? ", " : "",
-			 w->pids[i]);
-	if (w->nr)
+			    own->pid, own->child, own->pid);
+	if (other->nr)
 		source_warn(s,
-			    "its children will seem to have ended to processes that stay and look "
-			    "for others (%s%s): move those first, or let them use globalview pgrep",
-			    list, w->nr > TREE_WAITERS_MAX ? " and more" : "");
-}
-
-/* A session that the tree is known to ask for is kept, or has its own warning. */
-static bool may_miss_session(const struct source *s, const struct leaving *v)
-{
-	struct proc_status root;
-
-	return !session_to_make(s, v) && !proc_status_read(s->p.root, &root) && root.nssid > 1 &&
-	       !has_process(&s->tree, root.nssid);
-}
-
-/* Nothing shows what a later script or module will do, so this names all that it could notice. */
-static void warn_of_later_code(struct source *s, const struct leaving *v)
-{
-	const struct tree_waiters *w = &v->habits.waiters;
-	char text[REASON_MAX];
-
-	if (!w->may_miss_children)
-		return;
-	snprintf(text, sizeof(text),
-		 "%sits own killall, fuser and renice will miss home's processes; "
-		 "%ssome usage counters start again",
-		 w->nr ? "" :
-			 "pgrep and kill will not find its children, or any program that it "
-			 "starts later: use globalview; ",
-		 may_miss_session(s, v) ? "its session id becomes 1; " : "");
-	source_keep_warning(s, TRANSFER_pids, text);
+			    "another user's process %d can no longer follow its child %d: "
+"tell that user to find the child with globalview ps", other->pid, other->child);
 }
 
 static void add_dependency(struct depends *d, const struct pid_table *t)
 {
-	if (t->habits & (HABIT_SEARCHES | HABIT_WAITS))
-		depends_add(d, "pids", t->home, "the processes that it looks for");
+	depends_add(d, "pids", t->home, "the processes that it sees");
 }
 
 void pids_source_depends(struct service *svc, const struct source_params *p,
@@ -267,149 +219,23 @@ void pids_source_depends(struct service *svc, const struct source_params *p,
 		add_dependency(p->depends, pids_link_table(link));
 }
 
-static void warn_of(struct source *s, unsigned habit, const char *text)
-{
-	const pid_t pid = pids_habits_who(&leaving_of(s)->habits, habit);
-
-	if (pid)
-		source_warn(s, "process %d %s", pid, text);
-}
-
-static void warn(struct source *s, const struct leaving *v, int left_out)
-{
-	const bool has_names = transfer_is_at_target(s, TRANSFER_pids);
-
-	if (v->habits.all & HABIT_SEARCHES &&
-	    (left_out || !has_names || !(v->table.habits & HABIT_SEARCHES)))
-		warn_of(s, HABIT_SEARCHES,
-			"looks for processes by name, as pgrep does, and will not find "
-			"all of its home node's: use pids, or globalview pgrep");
-	else if (left_out && has_names)
-		source_warn(
-			s,
-			"it will not find %d of its user's other processes: a job finds %u, and "
-			"those in its arguments and pid files",
-			left_out, v->table.own_max);
-	warn_of(s, HABIT_PUBLISHES,
-		"writes pid files, and the pid of a process that starts after "
-		"the move is wrong outside the job: find it with globalview ps");
-	if (!(v->habits.all & HABIT_PUBLISHES))
-		warn_of(s, HABIT_FORKS,
-			"may pass on the pids of new children, which are wrong outside the job: "
-			"find them with globalview ps");
-	warn_of(s, HABIT_PROBES,
-		"may test pids from /cluster, a pipe or a socket, and an unused one can look alive "
-		"for a minute: pass pids in a local file");
-	warn_of(s, HABIT_KILLALL,
-		"uses killall, which cannot signal the processes of its home node: use pkill");
-	warn_of(s, HABIT_INSPECTS,
-		"looks into other processes, as fuser and lsof do, and will not see the open files "
-		"or the environment of its home node's: wait for a pid or a lock instead");
-	warn_of(s, HABIT_TUNES,
-		"reads or sets the priority, processors or limits of another process, which goes "
-		"wrong for those of its home node: do that outside the job");
-	if (session_to_make(s, v) < 0)
-		warn_of(s, HABIT_ASKS_SESSION,
-			"asks for its session id, which becomes 1: start it with setsid");
-	if (v->habits.all & HABIT_ASKS_GROUP && leaves_group_leader(s))
-		warn_of(s, HABIT_ASKS_GROUP,
-			"asks for its process group, which gets a new id: start it with setsid");
-}
-
-static void warn_of_times(struct source *s)
-{
-	warn_of(s, HABIT_TIMES,
-		"reads processor times from the shell's time, from /proc or of its children, "
-		"which start again");
-	warn_of(s, HABIT_COUNTS, "may read counters that start again, such as its page faults");
-	warn_of(s, HABIT_DEADLINES,
-		"may set an absolute deadline on a CPU clock, which would be late: use a relative "
-		"one");
-	warn_of(s, HABIT_LATER_FILTER,
-		"may install a seccomp filter, and its threads' CPU clocks now call gettid: "
-		"allow that call, or start it with CFS_CLOCK_HOOK=0");
-	warn_of(s, HABIT_THREAD_CLOCKS,
-		"reads the CPU clocks of threads, and that of a new thread with a reused id "
-		"does not start at 0: use differences");
-	warn_of(s, HABIT_THREAD_TIMES,
-		"has a seccomp filter or thousands of threads, so the processor times of its "
-		"threads start again");
-}
-
-/* The stub inherits it, and forwards it in case it is a newer one (saved_signals.h). */
-static void warn_of_pending_signal(struct source *s)
-{
-	const uint64_t standard = (UINT64_C(1) << SIGSYS) - 1, child = UINT64_C(1) << (SIGCHLD - 1);
-	struct proc_status root;
-
-	if (!s->whole && !proc_status_read(s->p.root, &root) &&
-	    root.sig_pending & root.sig_blocked & standard & ~child)
-		source_warn(s, "a signal that it has blocked is pending, and can arrive twice");
-}
-
-static void warn_of_waits(struct source *s)
-{
-	warn_of(s, HABIT_INTERRUPTED,
-		"uses epoll_wait, sigtimedwait or a socket timeout, which a move interrupts: "
-		"repeat the call after EINTR");
-	warn_of(s, HABIT_SENDERS, READS_SENDER);
-}
-
-static bool has_info_handler(const struct source *s, const struct tree_proc *p)
-{
-	uint64_t handlers[NSIG] = { 0 };
-
-	saved_signals_info_handlers(s->images_path, p->nspid, handlers);
-	for (int signo = 1; signo < NSIG; signo++)
-		if ((signo == SIGTERM || signo == SIGHUP || signo == SIGINT) && handlers[signo] &&
-		    program_has_unknown_code_at(p->pid, handlers[signo]))
-			return true;
-	return false;
-}
-
-/* Nearly every program catches these signals, and only the dump shows the flags of a handler. */
-void pids_source_check_handlers(struct source *s, struct reasons *reasons)
-{
-	const char *kept = s->transfers.warning[TRANSFER_pids];
-	char text[REASON_MAX];
-
-	(void)reasons;
-	if (s->p.kind != SOURCE_MOVE || !leaving_of(s) || leaving_of(s)->habits.all & HABIT_SENDERS)
-		return;
-	for (const struct tree_proc *p = s->tree.procs; p < s->tree.procs + s->tree.nr; p++) {
-		if (!has_info_handler(s, p))
-			continue;
-		snprintf(text, sizeof(text), "%s%sprocess %d " READS_SENDER, kept ?: "",
-			 kept ? "; " : "", p->nspid);
-		source_keep_warning(s, TRANSFER_pids, text);
-		return;
-	}
-}
-
 static void judge(struct source *s)
 {
 	struct leaving *v = leaving_of(s);
-	int r;
 
 	if (s->p.guest && !s->whole)
-		check_rest_of_job(s, &v->habits);
-	check_waiters(s, &v->habits.waiters);
-	warn_of_times(s);
-	warn_of_pending_signal(s);
-	warn_of_waits(s);
-	if (v->habits.pty_with_lines >= 0)
+		check_rest_of_job(s, &v->survey);
+	check_waiters(s, &v->survey);
+	if (v->survey.pty_with_lines >= 0)
 		source_warn(s,
 			    "a zero byte in the unread input of /dev/pts/%d would become an end of "
 			    "file: move it when that has been read",
-			    v->habits.pty_with_lines);
-	r = get_table(s, v);
-	warn_of_later_code(s, v);
-	if (r < 0 || s->error)
+			    v->survey.pty_with_lines);
+	if (get_table(s, v) || s->error)
 		return;
 	if (!transfer_is_at_target(s, TRANSFER_pids))
-		check_older_target(s, &v->habits, &v->table);
-	warn(s, v, r);
-	/* The plan has not known the habits of a tree that leaves home. */
+		check_older_target(s, &v->survey, &v->table);
+	/* A tree that leaves home had no table when the plan was made. */
 	add_dependency(s->p.depends, &v->table);
 }
 
@@ -421,7 +247,7 @@ void pids_source_check(struct source *s)
 				    NULL;
 
 	if (v)
-		pids_habits_read(s, &v->habits, judge);
+		pids_survey_run(s, &v->survey, judge);
 }
 
 /* ---- the pids that the restore needs ---- */
@@ -488,13 +314,6 @@ static void copy_news(struct source *s, struct pid_table *table, const struct pi
 				table, known, done, s);
 }
 
-static void warn_of_names(struct source *s, int error)
-{
-	if (error)
-		source_warn(s, "it will not see the names of its home node's processes for now: %s",
-			    strerror(-error));
-}
-
 /* ---- before the pause ---- */
 
 static void send_prepared(void *ctx, int error, const struct wire_blob *copies)
@@ -553,16 +372,17 @@ static void write_image(void *ctx, int error, const struct wire_blob *copies)
 	struct source *s = ctx;
 	const struct leaving *v = leaving_of(s);
 	uint8_t bytes[PID_TABLE_PACKED_MAX];
-	const pid_t session = session_to_make(s, v);
 	struct wire_writer w;
 	int r;
 
-	warn_of_names(s, error);
+	/* Home sends them later, and a job that searches before that is warned. */
+	if (error)
+		log_warn("migrate", "cannot copy the names of the processes at home for process %d: %s", s->p.root, strerror(-error));
 	wire_writer_init(&w);
 	wire_put_u8(&w, &(uint8_t){ v->has_clash });
 	wire_put_blob(&w, &(struct wire_blob){ bytes, (uint32_t)pid_table_pack(&v->table, bytes) });
 	wire_put_blob(&w, copies);
-	r = wire_put_u32(&w, &(uint32_t){ (uint32_t)MAX(session, 0) }) ?:
+	r = wire_put_u32(&w, &(uint32_t){ (uint32_t)session_to_make(s) }) ?:
 		    file_replace(s->images_path, PIDS_IMAGE, w.buf, w.len, 0600);
 	wire_writer_release(&w);
 	if (r)
@@ -595,7 +415,7 @@ void pids_source_save(struct source *s)
 	r = v ? get_table(s, v) : -ENOMEM;
 	if (r == -ENOENT && !v->prepared.home)
 		return;
-	if (r >= 0)
+	if (!r)
 		r = find_needed(s, &needed);
 	if (!r) {
 		v->has_clash = clashes(&v->prepared, &needed);

@@ -3,7 +3,6 @@
 #ifndef CFS_MIGRATE_PIDS_SOURCE_H
 #define CFS_MIGRATE_PIDS_SOURCE_H
 
-struct reasons;
 struct service;
 struct source;
 struct source_params;
@@ -12,8 +11,6 @@ struct tree;
 void pids_source_depends(struct service *svc, const struct source_params *p,
 			 const struct tree *tree);
 void pids_source_check(struct source *s);
-/* [worker] After the dump: warns of a handler that can read the sender of TERM, HUP or INT. */
-void pids_source_check_handlers(struct source *s, struct reasons *reasons);
 /* Has the target start the placeholders while the tree still runs. */
 void pids_source_prepare(struct source *s);
 /* Leaves little to the scan in the pause. */

@@ -1,45 +1,34 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Reads a tree's arguments, scripts and programs, to learn what it does with pids (habits.h). */
-#ifndef CFS_MIGRATE_PIDS_DAEMON_HABITS_H
-#define CFS_MIGRATE_PIDS_DAEMON_HABITS_H
+/* Finds the pids in the arguments of a leaving tree, and of the processes that stay. */
+#ifndef CFS_MIGRATE_PIDS_SURVEY_H
+#define CFS_MIGRATE_PIDS_SURVEY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>
-
-#include "migrate/pids/habits.h"
 
 struct source;
 
 enum {
 	TREE_NUMBERS_MAX = 256,
-	TREE_WAITERS_MAX = 8,
 	/* The kernel reuses no lower pid, so such a number is hardly a user's process. */
 	USER_PID_MIN = 300,
 };
 
-/* Processes that stay, and may look for the tree's children. Only its root gets a stub. */
+/* Processes that stay, and have a child of the tree in their arguments. A child gets no stub. */
 struct tree_waiters {
-	bool may_miss_children; /* also if the waiter or the child can only start later */
-	pid_t pids[TREE_WAITERS_MAX];
-	size_t nr; /* may exceed that */
-	pid_t sure, child; /* one whose arguments name a child for kill or the like; 0: none */
-	size_t nr_sure;
+	size_t nr;
+	pid_t pid, child; /* the last one found */
 };
 
-struct tree_habits {
-	unsigned all; /* HABIT_* */
-	pid_t first[HABITS]; /* for pids_habits_who() */
-	uint32_t numbers[TREE_NUMBERS_MAX]; /* in the arguments */
+struct pids_survey {
+	uint32_t numbers[TREE_NUMBERS_MAX]; /* in the tree's arguments */
 	size_t nr_numbers;
-	struct tree_waiters waiters;
+	struct tree_waiters own_waiters, other_waiters; /* of the tree's user, and of others */
 	int pty_with_lines; /* of plan_pty_with_lines() */
 };
 
-/* Fills the zeroed HABITS on a worker, and holds the source's stage until DONE has returned. */
-void pids_habits_read(struct source *s, struct tree_habits *habits, void (*done)(struct source *s));
-/* The first process that has HABIT, one of HABIT_*; 0: none. */
-pid_t pids_habits_who(const struct tree_habits *habits, unsigned habit);
+/* Fills the zeroed SURVEY on a worker, and holds the source's stage until DONE has returned. */
+void pids_survey_run(struct source *s, struct pids_survey *survey, void (*done)(struct source *s));
 
 #endif

@@ -161,7 +161,6 @@ const struct transfer pids_transfer = {
 	.source_stage[SOURCE_STAGE_PREPARE] = pids_source_prepare,
 	.source_stage[SOURCE_STAGE_QUIESCE] = pids_source_quiesce,
 	.source_stage[SOURCE_STAGE_DUMPED] = pids_source_save,
-	.pack_files = pids_source_check_handlers,
 	.source_release = pids_source_release,
 	.target_stage[TARGET_STAGE_RESTORE] = restore,
 	.target_stage[TARGET_STAGE_RESTORED] = restored,

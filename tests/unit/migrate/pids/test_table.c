@@ -2,12 +2,11 @@
 #include <criterion/criterion.h>
 #include <errno.h>
 
-#include "migrate/pids/habits.h"
 #include "migrate/pids/table.h"
 
 enum { USER = 1500, MOVED = 700 };
 
-static struct home_process processes[400];
+static struct home_process processes[500];
 
 static bool has_moved(void *ctx, uint32_t pid)
 {
@@ -78,10 +77,10 @@ Test(pid_table, follows_starts_ends_and_users)
 	add(&view, 31, USER, 9)->is_young = true;
 	add(&view, 32, 0, 9)->is_young = true;
 	cr_expect(pid_table_update(&t, &view));
-	cr_assert_eq(t.nr, 3);
+	cr_assert_eq(t.nr, 4);
 	cr_expect_eq(pid_table_find(&t, 10)->flags, PID_OWN);
 	cr_expect_eq(pid_table_find(&t, 21)->start_ticks, 9);
-	cr_expect(pid_table_find(&t, 31));
+	cr_expect(pid_table_find(&t, 31) && pid_table_find(&t, 32));
 }
 
 Test(pid_table, limits_never_remove_an_entry)
@@ -89,15 +88,15 @@ Test(pid_table, limits_never_remove_an_entry)
 	struct home_view view = empty_view(1);
 	struct pid_table t;
 
-	for (uint32_t i = 0; i < 400; i++)
-		add(&view, 1000 + i, i < 200 ? 0 : USER, 5);
+	for (uint32_t i = 0; i < 500; i++)
+		add(&view, 1000 + i, i < 250 ? 0 : USER, 5);
 	pid_table_init(&t, 1, USER, 0);
-	pid_table_add_named(&t, &view.v[399]);
-	cr_expect_eq(pid_table_fill(&t, &view), 200 - PID_TABLE_OWN_MAX);
+	pid_table_add_named(&t, &view.v[499]);
+	pid_table_fill(&t, &view);
 	cr_expect_eq(t.nr, PID_TABLE_OWN_MAX + PID_TABLE_OTHERS_MAX);
 	t.own_max = t.others_max = 1;
 	cr_expect_not(pid_table_update(&t, &view));
-	cr_expect(pid_table_find(&t, 1399));
+	cr_expect(pid_table_find(&t, 1499));
 
 	pid_table_init(&t, 1, USER, 64);
 	cr_expect_eq(t.own_max, PID_TABLE_OWN_MAX / 8);
@@ -190,21 +189,33 @@ Test(pid_table, the_pid_of_a_pid_file_passes_the_limits)
 	cr_expect_eq(pid_table_copy_entry(&t, &answer, 20), -ENOSPC);
 }
 
+Test(pid_table, a_limit_or_a_missing_name_hampers_a_search)
+{
+	struct home_view view = empty_view(1);
+	struct pid_table t;
+
+	add(&view, 20, USER, 6);
+	t = filled(&view);
+	cr_expect(pid_table_hampers_search(&t));
+	t.v[0].looks.identity = 1;
+	cr_expect_not(pid_table_hampers_search(&t));
+	t.own_max = 1;
+	cr_expect(pid_table_hampers_search(&t));
+}
+
 static void hand_out(struct home_view *view, uint32_t last_pid)
 {
 	view->settled_pid = view->last_pid ?: last_pid;
 	view->last_pid = last_pid;
 }
 
-Test(pid_table, a_job_that_waits_has_the_next_pids)
+Test(pid_table, a_job_has_the_next_pids)
 {
 	struct home_view view = empty_view(1);
 	struct pid_table t = filled(&view);
 
 	view.pid_max = 1000;
 	hand_out(&view, 990);
-	cr_expect_not(pid_table_update(&t, &view));
-	pid_table_widen(&t, HABIT_WAITS);
 	cr_expect(pid_table_update(&t, &view));
 	cr_expect_eq(t.nr, PID_TABLE_AHEAD_MAX);
 	cr_expect(pid_table_find(&t, 999) && pid_table_find(&t, 300));

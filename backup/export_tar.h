@@ -12,7 +12,7 @@ struct export
 {
 	struct store *store;
 	void (*progress)(struct export *x); /* called after each piece of work */
-	void *ctx;
+	uint64_t total_inodes, total_bytes; /* in the replica */
 	struct fs_view view; /* of the store, with its objects */
 	uint64_t nr_entries, nr_bytes, nr_flagged, nr_damaged; /* so far */
 

@@ -319,15 +319,12 @@ static char *find_criu_problem(void)
 	return problem ? strdup(problem) : NULL;
 }
 
-/* The cfs command is in ../bin when it is installed, and in ../cli in the build tree. */
 static void start_publisher(struct program *d)
 {
-	int r = child_start_job(&d->cfsd.loop, "cfs", "bin", "--serve-status", &d->publisher);
+	int r = child_start_job(&d->cfsd.loop, "cfs-status", "cli", "--serve", &d->publisher);
 
-	if (r == -ENOENT)
-		r = child_start_job(&d->cfsd.loop, "cfs", "cli", "--serve-status", &d->publisher);
 	if (r < 0)
-		log_warn("cfsd", "cannot start ../bin/cfs (%s): only root can run cfs status on this node", strerror(-r));
+		log_warn("cfsd", "cannot start cfs-status (%s): only root can run cfs status on this node", strerror(-r));
 }
 
 static void start_exitwatch(struct program *d)

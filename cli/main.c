@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,7 +15,8 @@
 #include "cli/grammar/suggest.h"
 #include "cli/lib/args.h"
 #include "cli/monitor/publisher.h"
-#include "cli/snapshot/snapshot.h"
+#include "cluster/client/snapshot_keeper.h"
+#include "cluster/identity/state_dir.h"
 #include "common/escape.h"
 #include "common/log.h"
 #include "common/process/crlf.h"
@@ -119,6 +121,15 @@ static int take_line_ends(int argc, char **argv)
 	return declares || (argc > 1 && !strcmp(argv[1], "run")) ? argc : crlf_strip_arguments(argc, argv);
 }
 
+/* The caller waits for this process, and then talks to its child on standard input. */
+static int keep_snapshot(const char *fs)
+{
+	const pid_t pid = fork();
+
+	signal(SIGPIPE, SIG_IGN);
+	return (pid ?: snapshot_keeper_run(state_dir_choose(NULL), fs, STDIN_FILENO)) < 0;
+}
+
 int main(int argc, char **argv)
 {
 	open_streams();
@@ -132,10 +143,11 @@ int main(int argc, char **argv)
 		help_print_overview(stderr);
 		return EXIT_USAGE;
 	}
+	/* Older daemons use these two until they restart after an upgrade. */
 	if (argc == 2 && !strcmp(argv[1], "--serve-status"))
 		return publisher_run();
 	if (argc == 3 && !strcmp(argv[1], "--keep-snapshot"))
-		return snapshot_keep(argv[2]);
+		return keep_snapshot(argv[2]);
 	if (argc > 2 && !strcmp(argv[1], "--complete"))
 		return complete(argv + 2, run_command);
 	if (argc == 2 && !strcmp(argv[1], "--synopses")) {

@@ -20,6 +20,14 @@ static inline bool snapshot_name_is_temporary(const char *name)
 	return !strncmp(name, SNAPSHOT_TEMPORARY_PREFIX, strlen(SNAPSHOT_TEMPORARY_PREFIX));
 }
 
+/* A snapshot's flags, in SNAPSHOT_CREATE and in the stored table. */
+enum {
+	SNAPSHOT_SCHEDULED = 1 << 0,
+	SNAPSHOT_HELD = 1 << 1,
+	SNAPSHOT_TEMPORARY = 1 << 2, /* it ends with its command, and mounts do not show it */
+	SNAPSHOT_IN_DOUBT = 1 << 3, /* a repair of the metadata may have lost a part of it */
+};
+
 /*
  * snapshot_control.action. The reply always has the table (fs/snapshot/table.h), and a change is
  * durable before it. -EPROTONOSUPPORT: the cluster is below SNAPSHOT_LEVEL. -ENOENT: no snapshot

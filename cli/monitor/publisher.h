@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The server of cli/lib/published.h: `cfs --serve-status`, which cfsd starts. */
+/* The server of cli/lib/published.h: cfs-status, which cfsd starts. */
 #ifndef CFS_CLI_PUBLISHER_H
 #define CFS_CLI_PUBLISHER_H
 

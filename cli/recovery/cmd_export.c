@@ -10,20 +10,22 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "backup/export.h"
 #include "backup/replica.h"
-#include "cfsd/readonly/store_readonly.h"
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
 #include "cli/lib/json.h"
-#include "cli/recovery/export_replica.h"
+#include "cli/lib/units.h"
 #include "cluster/config/junction.h"
 #include "cluster/identity/stop_note.h"
 #include "common/cleanup.h"
+#include "common/clock.h"
 #include "common/escape.h"
 #include "common/file_tree.h"
 #include "common/text_file.h"
 
 enum { OPT_OBJECTS = 0x100 };
+enum { TERMINAL_PROGRESS_MS = 2000, LOG_PROGRESS_MS = 30000 };
 
 struct export_args {
 	bool list, json;
@@ -174,6 +176,52 @@ static uint32_t id_of_dir(const char *dir)
 	char path[PATH_MAX];
 
 	return realpath(dir, path) ? (uint32_t)strtoul(strrchr(path, '/') + 1, NULL, 10) : 0;
+}
+
+static void show_progress(struct export *x)
+{
+	static uint64_t next_ms;
+	char done[UNITS_LEN], all[UNITS_LEN], entries[UNITS_LEN], inodes[UNITS_LEN];
+
+	if (monotonic_ms() < next_ms)
+		return;
+	if (next_ms)
+		print_error("cfs export: %s of about %s, %s of about %s files\n",
+			    units_size(x->nr_bytes, done), units_size(x->total_bytes, all),
+			    units_count(x->nr_entries, entries),
+			    units_count(x->total_inodes, inodes));
+	next_ms = monotonic_ms() + (isatty(STDERR_FILENO) ? TERMINAL_PROGRESS_MS : LOG_PROGRESS_MS);
+}
+
+static int report_result(const struct export *x)
+{
+	char entries[UNITS_LEN], bytes[UNITS_LEN];
+
+	print_error("cfs export: wrote %s files with %s\n", units_count(x->nr_entries, entries),
+		    units_size(x->nr_bytes, bytes));
+	if (x->nr_flagged)
+		print_error("cfs export: %s of them %s chattr flags, which cfs import restores and "
+			    "GNU tar does not\n",
+			    units_count(x->nr_flagged, entries),
+			    x->nr_flagged == 1 ? "has" : "have");
+	if (x->nr_damaged)
+		print_error("cfs export: the archive is NOT a complete copy: see the %s "
+			    "report%s above, and try another node's replica\n",
+			    units_count(x->nr_damaged, entries), x->nr_damaged == 1 ? "" : "s");
+	return x->nr_damaged ? 1 : 0;
+}
+
+static int export_replica(const struct export_source *source)
+{
+	struct export x = { .progress = show_progress };
+
+	if (isatty(STDOUT_FILENO)) {
+		print_error("cfs export: will not write an archive to a terminal: redirect it to a "
+			    "file or a pipe\n");
+		return EXIT_USAGE;
+	}
+	signal(SIGPIPE, SIG_IGN);
+	return export_write(source, &x) ? 1 : report_result(&x);
 }
 
 /* Returns its wait status. A signal that would end this program ends the child instead. */

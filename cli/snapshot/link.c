@@ -3,11 +3,8 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <netdb.h>
-#include <openssl/rand.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "cli/lib/ask.h"
 #include "cli/lib/bar.h"
@@ -17,92 +14,21 @@
 #include "common/escape.h"
 #include "wire/errors.h"
 
-enum { CONNECT_MS = 1000, ASK_MS = 1000, LOOK_MS = 2000, PAUSE_MS = 50, PATIENCE_MS = 60000 };
-enum { LOOKS_PER_CHECK = 3 };
-
-/* ---- the connection ---- */
-
-static void on_up(void *link, struct rpc_conn *conn)
-{
-	(void)conn;
-	((struct link *)link)->is_up = true;
-}
-
-static void on_down(void *link, struct rpc_conn *conn, int err)
-{
-	struct link *l = link;
-
-	(void)conn, (void)err;
-	l->conn = NULL;
-	l->is_up = false;
-}
-
-static void disconnect(struct link *l)
-{
-	rpc_conn_close(l->conn);
-	on_down(l, NULL, 0);
-}
-
-static const struct config_node *primary_of(const struct link *l)
-{
-	const struct config_fs *fs = config_fs_by_id(l->node->config, l->fs);
-
-	return fs ? config_node_by_id(l->node->config, fs->server) : NULL;
-}
-
-static const char *other_hosts_of(void *link, const char *host, uint16_t port)
-{
-	const struct config_node *n = primary_of(link);
-
-	(void)host, (void)port;
-	return n ? n->other_hosts : NULL;
-}
-
-static int connect_to_primary(struct link *l)
-{
-	static const struct rpc_conn_events events = { on_up, on_down };
-	const struct config_node *n = primary_of(l);
-
-	if (!n || rpc_connect(l->rpc, n->host, (uint16_t)(n->port + PORT_FILES), CONNECT_MS,
-			      &events, l, &l->conn) < 0)
-		return -ENOTCONN;
-	rpc_conn_expect(l->conn, n->id);
-	rpc_conn_be_patient(l->conn);
-	while (l->conn && !l->is_up)
-		uv_run(&l->loop, UV_RUN_ONCE);
-	if (l->conn && config_key_is_known(n) && !rpc_peer_has_key(rpc_conn_peer(l->conn), n->key))
-		disconnect(l);
-	l->nr_connections++;
-	return l->conn ? 0 : -ENOTCONN;
-}
+enum { ASK_MS = 1000 };
 
 /* ---- calls ---- */
 
-struct pending {
-	const struct msg_info *info;
-	struct wire_writer *reply;
-	bool is_done, is_late;
-	int status;
-};
-
-static void on_reply(void *ctx, int status, const void *rep)
+static int refresh(void *link)
 {
-	struct pending *p = ctx;
-
-	p->is_done = true;
-	p->status = status < 0 ? status : p->info->encode_rep(p->reply, rep);
-}
-
-static void on_late(uv_timer_t *timer)
-{
-	((struct pending *)timer->data)->is_late = true;
+	return cli_refresh(((struct link *)link)->node, ASK_MS);
 }
 
 /* Reads wait through an outage of a data volume or a tier. False: there is none. */
-static bool tell_outage(const struct link *l)
+static bool tell_outage(void *link)
 {
+	const struct link *l = link;
 	const struct config *c = l->node->config;
-	const struct config_fs *fs = config_fs_by_id(c, l->fs);
+	const struct config_fs *fs = config_fs_by_id(c, l->primary.fs);
 	json_auto_t *tier_problems = NULL;
 	DATA_REPORT(data);
 
@@ -119,69 +45,13 @@ static bool tell_outage(const struct link *l)
 	return true;
 }
 
-/* A dead machine closes no connection, so a long wait asks who serves by now. */
-static void await_reply(struct link *l, struct pending *p)
-{
-	const uint32_t node = rpc_conn_peer(l->conn)->node_id;
-	unsigned nr_looks = 0;
-	bool has_told = false;
-
-	l->timer.data = p;
-	uv_timer_start(&l->timer, on_late, LOOK_MS, LOOK_MS);
-	while (!p->is_done) {
-		uv_run(&l->loop, UV_RUN_ONCE);
-		if (p->is_done || !p->is_late)
-			continue;
-		p->is_late = false;
-		if (!cli_refresh(l->node, ASK_MS) && (!primary_of(l) || primary_of(l)->id != node))
-			disconnect(l);
-		else if (!has_told && ++nr_looks % LOOKS_PER_CHECK == 0)
-			has_told = tell_outage(l);
-	}
-	uv_timer_stop(&l->timer);
-}
-
-/* -ENOTCONN: nobody has answered, or not as the primary. */
-static int call_once(struct link *l, enum msg_type type, const void *req, struct wire_writer *reply)
-{
-	struct pending p = { .info = msg_info((uint16_t)type), .reply = reply };
-	int r;
-
-	uv_update_time(&l->loop);
-	r = l->conn ? 0 : connect_to_primary(l);
-	if (!r)
-		r = rpc_call(l->conn, type, req, 0, on_reply, &p);
-	if (r < 0)
-		return r;
-	await_reply(l, &p);
-	if (l->conn && p.status != -EREMCHG)
-		return p.status;
-	disconnect(l);
-	return -ENOTCONN;
-}
-
-static int call_patiently(struct link *l, enum msg_type type, const void *req,
-			  struct wire_writer *reply)
-{
-	uint64_t until_ms = 0;
-	int r;
-
-	while ((r = call_once(l, type, req, reply)) == -ENOTCONN) {
-		until_ms = until_ms ?: uv_now(&l->loop) + PATIENCE_MS;
-		if (uv_now(&l->loop) >= until_ms || !config_fs_by_id(l->node->config, l->fs))
-			return -EHOSTUNREACH;
-		usleep(PAUSE_MS * 1000);
-		cli_refresh(l->node, ASK_MS);
-	}
-	return r;
-}
-
 static int call_operation(void *link, enum msg_type type, void *req, struct wire_writer *reply)
 {
 	struct link *l = link;
 
-	*(struct wire_ophdr *)req = (struct wire_ophdr){ .fs = l->fs };
-	return (op_is_change(type) ? call_once : call_patiently)(l, type, req, reply);
+	*(struct wire_ophdr *)req = (struct wire_ophdr){ .fs = l->primary.fs };
+	return (op_is_change(type) ? primary_link_call_once : primary_link_call)(&l->primary, type,
+										 req, reply);
 }
 
 int link_control(struct link *l, struct msg_snapshot_control_req req)
@@ -190,9 +60,9 @@ int link_control(struct link *l, struct msg_snapshot_control_req req)
 	REPLY_SCOPE(reply);
 	int r;
 
-	req.fs = l->fs;
+	req.fs = l->primary.fs;
 	req.name = req.name ?: "";
-	r = call_patiently(l, MSG_snapshot_control, &req, &reply);
+	r = primary_link_call(&l->primary, MSG_snapshot_control, &req, &reply);
 	if (!r)
 		r = msg_info(MSG_snapshot_control)
 			    ->decode_rep(&(struct wire_reader){ reply.buf, reply.buf + reply.len },
@@ -203,19 +73,9 @@ int link_control(struct link *l, struct msg_snapshot_control_req req)
 	return snapshot_table_decode(rep.table, &l->table);
 }
 
-uint64_t link_random(void)
-{
-	uint64_t n = 0;
-
-	while (!n)
-		if (RAND_bytes((unsigned char *)&n, sizeof(n)) != 1)
-			abort();
-	return n;
-}
-
 void link_remove_temporary(struct link *l)
 {
-	if (*l->temporary && l->conn)
+	if (*l->temporary && l->primary.conn)
 		link_control(l, (struct msg_snapshot_control_req){ .action = SNAPSHOT_REMOVE,
 								   .name = l->temporary });
 	l->temporary[0] = 0;
@@ -227,7 +87,7 @@ int link_create(struct link *l, struct msg_snapshot_control_req req, uint32_t *r
 	int r;
 
 	req.action = SNAPSHOT_CREATE;
-	req.guid = req.guid ?: link_random();
+	req.guid = req.guid ?: primary_link_random();
 	if (req.flags & SNAPSHOT_TEMPORARY) {
 		link_remove_temporary(l);
 		snprintf(l->temporary, sizeof(l->temporary),
@@ -270,18 +130,15 @@ int link_open(struct cli_node *node, const char *fs_name, struct link **ret_link
 	if (!check_filesystem(node->config, fs, fs_name))
 		return -ENOENT;
 	l = *ret_link = calloc(1, sizeof(*l));
-	if (!l || uv_loop_init(&l->loop) < 0)
+	if (!l)
 		abort();
-	uv_timer_init(&l->loop, &l->timer);
 	l->node = node;
-	l->fs = fs->id;
+	l->primary = (struct primary_link){ fs->id, &node->config, refresh, tell_outage, l };
 	l->calls = (struct fs_calls){ call_operation, l };
 	snprintf(l->name, sizeof(l->name), "%s", fs->name);
-	r = rpc_new(&l->loop, &node->self, node->tls, &l->rpc);
-	if (!r) {
-		rpc_set_other_hosts(l->rpc, other_hosts_of, l);
+	r = primary_link_open(&l->primary, &node->self, node->tls);
+	if (!r)
 		r = link_control(l, (struct msg_snapshot_control_req){ .action = SNAPSHOT_LIST });
-	}
 	if (r < 0)
 		link_explain(l, "", r);
 	return r;
@@ -294,11 +151,7 @@ void link_close(struct link **link)
 	if (!l)
 		return;
 	link_remove_temporary(l);
-	if (l->rpc)
-		rpc_free(l->rpc);
-	uv_close((uv_handle_t *)&l->timer, NULL);
-	uv_run(&l->loop, UV_RUN_DEFAULT);
-	uv_loop_close(&l->loop);
+	primary_link_close(&l->primary);
 	free(l);
 }
 

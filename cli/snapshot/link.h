@@ -1,30 +1,23 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* One connection to a filesystem's primary, which follows a failover. */
+/* The requests of cfs snapshot to a filesystem's primary, and their error messages. */
 #ifndef CFS_CLI_SNAPSHOT_LINK_H
 #define CFS_CLI_SNAPSHOT_LINK_H
 
 #include "cli/lib/node.h"
+#include "cluster/client/primary_link.h"
 #include "fs/snapshot/table.h"
 #include "fs/stream/calls.h"
 #include "wire/snapshot.h"
 
 struct link {
 	struct cli_node *node;
-	uint32_t fs;
+	struct primary_link primary; /* A restore ends with its connection. */
 	char name[CONFIG_NAME_MAX];
 	/* Reads wait for the next primary. A change fails with -ENOTCONN: it may have been made. */
 	struct fs_calls calls;
-	/* A restore ends with its connection, so this tells of that. */
-	unsigned nr_connections;
 	struct snapshot_table table; /* as of the last link_control() */
 	uint8_t flags; /* of its reply */
 	char temporary[SNAPSHOT_NAME_MAX + 1]; /* the temporary snapshot that it has taken */
-
-	uv_loop_t loop;
-	uv_timer_t timer;
-	struct rpc *rpc;
-	struct rpc_conn *conn;
-	bool is_up;
 };
 
 /* Says on stderr why not. */
@@ -38,7 +31,6 @@ int link_control(struct link *l, struct msg_snapshot_control_req req);
 int link_create(struct link *l, struct msg_snapshot_control_req req, uint32_t *ret_id);
 /* After a failure the primary removes it by itself. link_close() also calls this. */
 void link_remove_temporary(struct link *l);
-uint64_t link_random(void);
 
 /* The ready snapshot of that name; NULL after a message. */
 const struct snapshot *link_find(const struct link *l, const char *name);

@@ -117,7 +117,7 @@ int restore_roll_back(struct restore *rs)
 {
 	struct link *l = rs->link;
 	const uint32_t base = l->table.base;
-	struct applier a = { .calls = &rs->calls, .nonce = link_random() };
+	struct applier a = { .calls = &rs->calls, .nonce = primary_link_random() };
 	struct progress p = { .title = "rolling back", .next = { applier_put, &a } };
 	uint32_t id;
 	int r = take_present(rs, &id);
@@ -187,7 +187,7 @@ int restore_tree_quotas(struct restore *rs)
 
 void restore_call_off(struct restore *rs)
 {
-	if (!rs->has_begun || !rs->link->conn)
+	if (!rs->has_begun || !rs->link->primary.conn)
 		return;
 	remove_kept(rs);
 	if (rs->former_mode != SNAPSHOT_RESTORING)
@@ -197,11 +197,11 @@ void restore_call_off(struct restore *rs)
 int restore_repeat(struct restore *rs, int (*attempt)(struct restore *rs, void *ctx), void *ctx)
 {
 	for (unsigned n = 1;; n++) {
-		const unsigned nr_connections = rs->link->nr_connections;
+		const unsigned nr_connections = rs->link->primary.nr_connections;
 		int r = attempt(rs, ctx);
 
 		if (r >= 0 || r == -EHOSTUNREACH || n == ATTEMPTS ||
-		    (rs->link->conn && rs->link->nr_connections == nr_connections))
+		    (rs->link->primary.conn && rs->link->primary.nr_connections == nr_connections))
 			return r;
 	}
 }

@@ -31,7 +31,5 @@ int snapshot_diff(struct link *l, const struct snapshot_args *a);
 int snapshot_send(struct link *l, const struct snapshot_args *a);
 int snapshot_receive(struct link *l, const struct snapshot_args *a);
 int snapshot_rollback(struct link *l, const struct snapshot_args *a);
-/* cfs --keep-snapshot FS */
-int snapshot_keep(const char *fs);
 
 #endif

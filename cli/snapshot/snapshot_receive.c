@@ -257,7 +257,7 @@ static int save_former(struct reception *rc, const struct stream_record *begin)
 
 static int apply_former(struct reception *rc)
 {
-	struct applier a = { .calls = &rc->rs.calls, .nonce = link_random() };
+	struct applier a = { .calls = &rc->rs.calls, .nonce = primary_link_random() };
 	struct stream in = { .file = fmemopen(rc->former, rc->former_len, "r") };
 	struct stream_record rec = { 0 };
 	int r;
@@ -285,7 +285,7 @@ static int read_again(struct reception *rc)
 
 static int apply(struct reception *rc)
 {
-	struct applier a = { .calls = &rc->rs.calls, .nonce = link_random() };
+	struct applier a = { .calls = &rc->rs.calls, .nonce = primary_link_random() };
 	int r = rc->was_read ? read_again(rc) : 0;
 
 	if (!r)

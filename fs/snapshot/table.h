@@ -5,6 +5,7 @@
 
 #include "fs/kv/txn.h"
 #include "fs/kv/view.h"
+#include "wire/snapshot.h"
 
 enum { SNAPSHOTS_MAX = 127, SNAPSHOT_NAME_MAX = 63 };
 
@@ -13,13 +14,6 @@ enum snapshot_state {
 	SNAPSHOT_SYNCING = 0, /* not yet durable; a new primary removes it */
 	SNAPSHOT_READY = 1,
 	SNAPSHOT_REMOVED = 2, /* older snapshots may still read its versions */
-};
-
-enum {
-	SNAPSHOT_SCHEDULED = 1 << 0,
-	SNAPSHOT_HELD = 1 << 1,
-	SNAPSHOT_TEMPORARY = 1 << 2, /* it ends with its command, and mounts do not show it */
-	SNAPSHOT_IN_DOUBT = 1 << 3, /* a repair of the metadata may have lost a part of it */
 };
 
 enum snapshot_mode {

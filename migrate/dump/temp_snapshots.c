@@ -3,23 +3,21 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <poll.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 #include <utlist.h>
 
+#include "cluster/client/snapshot_keeper.h"
 #include "cluster/config/config.h"
 #include "cluster/config/junction.h"
 #include "common/cleanup.h"
 #include "common/log.h"
-#include "common/process/child.h"
+#include "common/worker.h"
 #include "wire/snapshot.h"
 
 /* The processes stand still for this long at most, and are then copied without a snapshot. */
@@ -49,40 +47,47 @@ static int read_line(int fd, int timeout_ms, char *line, size_t size)
 	return -ESTALE;
 }
 
-/* Returns the socket. The keeper forks at once, so nobody has to wait for its end. */
-static int start_keeper(char *fs)
-{
-	char path[PATH_MAX], option[] = "--keep-snapshot";
-	char *args[] = { path, option, fs, NULL };
-	posix_spawn_file_actions_t actions;
-	_cleanup_close_ int ours = -1, theirs = -1;
-	int pair[2], r;
-	pid_t pid;
+/* Its thread owns it, because that can outlive the checkpoint during a failover. */
+struct keeper {
+	const char *state_dir;
+	char fs[CONFIG_NAME_MAX];
+	int sock;
+};
 
-	if (child_find("cfs", "bin", path, sizeof(path)) &&
-	    child_find("cfs", "cli", path, sizeof(path)))
-		return -ENOENT;
-	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair))
-		return -errno;
-	ours = pair[0];
-	theirs = pair[1];
-	r = posix_spawn_file_actions_init(&actions);
-	if (r)
-		return -r;
-	for (int fd = 0; fd <= STDERR_FILENO; fd++)
-		r = r ?: posix_spawn_file_actions_adddup2(&actions, theirs, fd);
-	r = r ?: posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
-	r = r ?: posix_spawn(&pid, path, &actions, NULL, args, environ);
-	posix_spawn_file_actions_destroy(&actions);
-	if (r)
-		return -r;
-	TEMP_FAILURE_RETRY(waitpid(pid, NULL, 0));
-	return TAKE_FD(ours);
+static void *run_keeper(void *keeper)
+{
+	_cleanup_free_ struct keeper *k = keeper;
+
+	snapshot_keeper_run(k->state_dir, k->fs, k->sock);
+	close(k->sock);
+	return NULL;
 }
 
-static void take(struct temp_snapshot *s)
+/* Returns the socket. */
+static int start_keeper(const char *state_dir, const char fs[CONFIG_NAME_MAX])
 {
-	_cleanup_close_ int keeper = start_keeper(s->fs);
+	_cleanup_free_ struct keeper *k = malloc(sizeof(*k));
+	pthread_t thread;
+	int pair[2], r;
+
+	if (!k || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair))
+		return -errno;
+	*k = (struct keeper){ state_dir, .sock = pair[1] };
+	memcpy(k->fs, fs, sizeof(k->fs));
+	r = worker_start_plain(run_keeper, k, &thread);
+	if (r) {
+		close(pair[0]);
+		close(pair[1]);
+		return r;
+	}
+	k = NULL;
+	pthread_detach(thread);
+	return pair[0];
+}
+
+static void take(struct temp_snapshot *s, const char *state_dir)
+{
+	_cleanup_close_ int keeper = start_keeper(state_dir, s->fs);
 	int r = keeper < 0 ? keeper : read_line(keeper, TAKE_MS, s->name, sizeof(s->name));
 
 	if (!r && snapshot_name_is_temporary(s->name))
@@ -91,10 +96,11 @@ static void take(struct temp_snapshot *s)
 		log_warn("migrate",
 			 "a checkpoint gets no snapshot of %s, so its processes stay paused "
 			 "until their files are copied: %s",
-			 s->fs, *s->name ? s->name : "cfs --keep-snapshot does not answer");
+			 s->fs, *s->name ? s->name : "its primary does not answer");
 }
 
-const struct temp_snapshot *temp_snapshot_take(struct temp_snapshot **list, int fd)
+const struct temp_snapshot *temp_snapshot_take(struct temp_snapshot **list, const char *state_dir,
+					       int fd)
 {
 	char fs[CONFIG_NAME_MAX] = "";
 	struct temp_snapshot *s;
@@ -110,7 +116,7 @@ const struct temp_snapshot *temp_snapshot_take(struct temp_snapshot **list, int 
 	memcpy(s->fs, fs, sizeof(fs));
 	s->keeper = -1;
 	LL_PREPEND(*list, s);
-	take(s);
+	take(s, state_dir);
 	return s->keeper < 0 ? NULL : s;
 }
 

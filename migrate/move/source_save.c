@@ -48,6 +48,7 @@ struct copy {
 
 struct source_save {
 	uv_work_t work;
+	const char *state_dir;
 	char *path;
 	struct saved saved;
 	struct plan_devs cfs;
@@ -263,6 +264,7 @@ void source_save_begin(struct source *s)
 		return;
 	}
 	s->save->saved = SAVED_NONE;
+	s->save->state_dir = s->svc->conf.state_dir;
 	s->save->has_snapshots = s->svc->config->level >= SNAPSHOT_LEVEL;
 	wire_writer_init(&s->save->copies);
 	s->save->copies.level = s->save->backing.level = s->svc->config->level;
@@ -315,7 +317,7 @@ static bool has_its_name(const struct source_save *sv, const struct copy *c)
 /* All files have been written back before, because those of one filesystem share a snapshot. */
 static void keep_large_file(struct source_save *sv, struct copy *c)
 {
-	const struct temp_snapshot *snapshot = sv->error ? NULL : temp_snapshot_take(&sv->snapshots, c->fd);
+	const struct temp_snapshot *snapshot = sv->error ? NULL : temp_snapshot_take(&sv->snapshots, sv->state_dir, c->fd);
 	int r = 0;
 
 	if (snapshot && has_its_name(sv, c)) {
@@ -423,7 +425,7 @@ static void keep_dir(struct source_save *sv)
 {
 	_cleanup_close_ int top = saved_dir_open(&sv->dir, &sv->saved);
 
-	sv->dir_snapshot = top < 0 ? NULL : temp_snapshot_take(&sv->snapshots, top);
+	sv->dir_snapshot = top < 0 ? NULL : temp_snapshot_take(&sv->snapshots, sv->state_dir, top);
 	if (!sv->dir_snapshot)
 		copy_dir(sv, TAKE_FD(top));
 }

@@ -3,7 +3,8 @@
 #
 # Checks that every source folder uses only the folders below it, by its #include lines and by
 # the undefined symbols of its objects, and that no folder grows too large. A header named
-# *_internal.h is for its own folder.
+# *_internal.h is for its own folder. No part below cli may run the cfs command, and cli may
+# include no header of cfsd itself.
 # The tree must have been built. With --includes the script skips the symbols and needs no build.
 set -o pipefail
 
@@ -123,6 +124,11 @@ common:
 # except cli. And procfs-cluster may use this module, which puts /cluster/proc into the mount.
 subtree=fuse/kernel/subtree
 
+# The cfs command as a program: in a call that finds or starts one, at the head of an argument list,
+# or by its path.
+runs_cfs='\b(child_|spawn|posix_spawn|exec[lv]|popen|system)\w*\([^"]*"cfs[" ]'
+runs_cfs+='|(arg[sv]\[\w*\] = (\{ )?|\.file = |"env", )"cfs"|(bin|cli)/cfs[" ]|BINDIR "/cfs"'
+
 # The limit for one folder. A module is a .c file with its header, or either of them alone.
 max_modules=28
 
@@ -155,6 +161,7 @@ fi
 	printf 'source %s\n' "${sources[@]}"
 	grep -HnE '^\s*#\s*include\s*["<]' "${sources[@]}" |
 		sed -E 's/^([^:]+):([0-9]+):[^"<]*["<]([^">]*).*/include \1 \2 \3/'
+	grep -HnE "$runs_cfs" "${sources[@]}" | sed -E '/^cli\//d; s/^([^:]+:[0-9]+):.*/runs \1/'
 	sed -n 's/^\(.*\.o\):/symbol \1/p' <<<"$symbols"
 } | LAYERS=$layers awk -v subtree="$subtree" -v max_modules="$max_modules" '
 	function folder_of(file) { sub(/\/[^\/]*$/, "", file); return file }
@@ -206,12 +213,13 @@ fi
 	$1 == "include" && $4 ~ /\.\.\// {
 		fail($2 ":" $3 ": name " $4 " by its path from the top of the tree")
 	}
-	$1 == "include" && ($4 in is_source) && !may_use($2, $4) {
+	$1 == "include" && ($4 in is_source) && (!may_use($2, $4) || $2 ~ /^cli\// && $4 ~ /^cfsd\//) {
 		fail($2 ":" $3 ": " folder_of($2) " must not include " $4)
 	}
 	$1 == "include" && $4 ~ /_internal\.h$/ && folder_of($2) != folder_of($4) {
 		fail($2 ":" $3 ": only " folder_of($4) " may include " $4)
 	}
+	$1 == "runs" { fail($2 ": only cli may run the cfs command") }
 	$1 == "symbol" && $4 ~ /^[Uvw]$/ { needs[$2, $3]; next }
 	$1 == "symbol" { defined_in[$3] = defined_in[$3] " " $2 }
 	END {

@@ -133,9 +133,21 @@ on node3 sh -c 'cd /cluster/w; echo other | dd of=large bs=1M seek=190 conv=notr
 wait $saving || fail "the checkpoint has failed"
 must_be "the saved file" "$(on node2 sh -c 'md5sum </cluster/saved/large/files.0')" "$sum"
 on node1 sh -c "kill $pid; rm -r /cluster/saved/large"
-has_no_snapshot() { [[ $(on node1 cfs snapshot list root --json) == *'"temporary": 0'* ]] && ! on node1 pgrep -f keep-snapshot; }
-eventually 30 "the snapshot and its keeper are gone" has_no_snapshot
+has_no_snapshot() { [[ $(on node1 cfs snapshot list root --json) == *'"temporary": 0'* ]]; }
+eventually 30 "the snapshot is gone" has_no_snapshot
 on node1 sh -c 'mkdir /cluster/w/.snapshots && rmdir /cluster/w/.snapshots' || fail "a checkpoint has taken the name .snapshots"
+
+step "an older cfs-migrated gets its snapshot from the command"
+on node1 python3 - <<'END'
+import os, socket, subprocess
+ours, theirs = socket.socketpair()
+subprocess.run(["cfs", "--keep-snapshot", "root"], stdin=theirs, stdout=theirs, stderr=theirs, check=True)
+theirs.close()
+lines = ours.makefile()
+name = lines.readline().strip()
+assert lines.readline() == "\n" and "input" in os.listdir(f"/cluster/w/.snapshot-{name}"), name
+END
+eventually 30 "the snapshot is gone" has_no_snapshot
 
 step "--files brings back what the process had closed, and keeps what is newer"
 user=(setpriv --reuid 1000 --regid 1000 --clear-groups)

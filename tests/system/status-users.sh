@@ -115,3 +115,9 @@ eventually 10 "the publisher ends with cfsd" on node1 sh -c '! pgrep -x -r R,S c
 verdict_is 2 "DOWN: the state of the cluster is unknown" || fail "--check without cfsd"
 exits 1 "cfsd is not running on this machine" as_user node1 cfs status || fail "a user without cfsd"
 exits 1 "cfsd does not answer" on node1 cfs status || fail "root without cfsd"
+
+step "the command is the publisher for an older cfsd"
+on node1 sh -c 'cfs --serve-status; true' &
+eventually 30 "it reports" exits 1 "cfsd does not answer" as_user node1 cfs status
+on node1 kill "$(on node1 pgrep -fx 'cfs --serve-status')"
+wait $!

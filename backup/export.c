@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "cli/recovery/export_replica.h"
+#include "backup/export.h"
 
 #include <errno.h>
-#include <signal.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -12,76 +9,53 @@
 #include "backup/export_objects.h"
 #include "backup/export_walk.h"
 #include "backup/replica.h"
-#include "cfsd/readonly/store_readonly.h"
 #include "cfsd/store/damage.h"
-#include "cli/lib/args.h"
-#include "cli/lib/units.h"
-#include "common/clock.h"
+#include "cluster/identity/state_dir.h"
 #include "common/escape.h"
 #include "fs/inode/blocks.h"
-
-enum { TERMINAL_PROGRESS_MS = 2000, LOG_PROGRESS_MS = 30000 };
-
-struct progress {
-	uint64_t nr_inodes, nr_bytes; /* in the replica */
-	uint64_t interval_ms, next_ms;
-};
-
-static void show_progress(struct export *x)
-{
-	char done[UNITS_LEN], all[UNITS_LEN], entries[UNITS_LEN], inodes[UNITS_LEN];
-	struct progress *p = x->ctx;
-
-	if (monotonic_ms() < p->next_ms)
-		return;
-	p->next_ms = monotonic_ms() + p->interval_ms;
-	print_error("cfs export: %s of about %s, %s of about %s files\n",
-		    units_size(x->nr_bytes, done), units_size(p->nr_bytes, all),
-		    units_count(x->nr_entries, entries), units_count(p->nr_inodes, inodes));
-}
 
 /* ---- opening ---- */
 
 /* Reads all metadata, because a repair is not possible once the stream has begun. */
-static int survey(struct store *store, struct progress *p)
+static int survey(struct store *store, struct export *x)
 {
 	VIEW_SCAN(s, store_view(store), KEY_KIND(0), VIEW_TO_END);
 	struct inode in;
 	uint64_t ino;
 
-	p->nr_inodes = p->nr_bytes = 0;
+	x->total_inodes = x->total_bytes = 0;
 	while (view_next(&s)) {
 		if (!meta_key_number(s.at.key, s.at.klen, META_INODE, &ino) ||
 		    inode_decode(ino, s.at.val, s.at.vlen, &in) < 0 || !in.nlink)
 			continue;
-		p->nr_inodes++;
+		x->total_inodes++;
 		if (S_ISREG(in.mode))
-			p->nr_bytes += in.nr_holes ? in.blocks * BLOCK_SIZE : in.size;
+			x->total_bytes += in.nr_holes ? in.blocks * BLOCK_SIZE : in.size;
 	}
 	return s.err;
 }
 
-static int open_as(const char *dir, enum store_how how, struct progress *p,
+static int open_as(const char *dir, enum store_how how, struct export *x,
 		   struct store_readonly *replica)
 {
 	int r = store_readonly_open(dir, how, replica);
 
 	if (!r)
-		r = survey(replica->store, p);
+		r = survey(replica->store, x);
 	if (r < 0)
 		store_readonly_close(replica);
 	return r;
 }
 
-static int open_replica(const char *dir, struct progress *p, struct store_readonly *replica)
+static int open_replica(const char *dir, struct export *x, struct store_readonly *replica)
 {
-	int r = open_as(dir, STORE_AS_IS, p, replica);
+	int r = open_as(dir, STORE_AS_IS, x, replica);
 
 	if (r == -EIO || r == -EBADMSG) {
 		export_note(dir, "the metadata is damaged: repairing a temporary copy of it");
-		r = open_as(dir, STORE_REPAIRED, p, replica);
+		r = open_as(dir, STORE_REPAIRED, x, replica);
 	}
-	if (!r && !p->nr_inodes)
+	if (!r && !x->total_inodes)
 		r = replica_state_of(replica->store) == REPLICA_DAMAGED ? -EBADMSG : -ENODATA;
 	if (r < 0)
 		replica_explain("export", dir, r);
@@ -114,24 +88,6 @@ static int sync_output(void)
 		return 0;
 	print_error("cfs export: cannot write the archive to its disk: %s\n", strerror(errno));
 	return -EIO;
-}
-
-static int report_result(const struct export *x)
-{
-	char entries[UNITS_LEN], bytes[UNITS_LEN];
-
-	print_error("cfs export: wrote %s files with %s\n", units_count(x->nr_entries, entries),
-		    units_size(x->nr_bytes, bytes));
-	if (x->nr_flagged)
-		print_error("cfs export: %s of them %s chattr flags, which cfs import restores and "
-			    "GNU tar does not\n",
-			    units_count(x->nr_flagged, entries),
-			    x->nr_flagged == 1 ? "has" : "have");
-	if (x->nr_damaged)
-		print_error("cfs export: the archive is NOT a complete copy: see the %s "
-			    "report%s above, and try another node's replica\n",
-			    units_count(x->nr_damaged, entries), x->nr_damaged == 1 ? "" : "s");
-	return x->nr_damaged ? 1 : 0;
 }
 
 static int write_files(const struct export_source *source, const struct config *c, struct export *x)
@@ -173,41 +129,24 @@ static int write_archive(const struct export_source *source, struct export *x)
 	ended = export_tar_end(x, !r);
 	if (r == -ENOMEM)
 		print_error("cfs export: out of memory, so the archive is incomplete\n");
-	return r < 0 || ended < 0 || sync_output() < 0 ? 1 : report_result(x);
+	return r < 0 ? r : ended < 0 ? ended : sync_output();
 }
 
-static int open_and_write(const struct export_source *source)
+int export_write(const struct export_source *source, struct export *x)
 {
-	struct progress p = { .interval_ms = isatty(STDERR_FILENO) ? TERMINAL_PROGRESS_MS :
-								     LOG_PROGRESS_MS };
-	struct export x = { .progress = show_progress, .ctx = &p };
 	struct store_readonly replica = { 0 };
-	int status = 1;
-
-	if (open_replica(source->dir, &p, &replica) == 0) {
-		x.store = replica.store;
-		p.next_ms = monotonic_ms() + p.interval_ms;
-		status = write_archive(source, &x);
-	}
-	store_readonly_close(&replica);
-	return status;
-}
-
-int export_replica(const struct export_source *source)
-{
 	struct rlimit files;
+	int r;
 
-	if (isatty(STDOUT_FILENO)) {
-		print_error("cfs export: will not write an archive to a terminal: redirect it to a "
-			    "file or a pipe\n");
-		return EXIT_USAGE;
-	}
-	signal(SIGPIPE, SIG_IGN);
 	/* Each open data volume keeps many descriptors. */
 	if (!getrlimit(RLIMIT_NOFILE, &files))
 		setrlimit(RLIMIT_NOFILE, &(struct rlimit){ files.rlim_max, files.rlim_max });
 	for (const char **dir = source->state_dirs; *dir; dir++)
 		if (replica_lock("export", *dir, true) < 0)
-			return 1;
-	return open_and_write(source);
+			return -EBUSY;
+	r = open_replica(source->dir, x, &replica);
+	x->store = replica.store;
+	r = r ?: write_archive(source, x);
+	store_readonly_close(&replica);
+	return r;
 }

@@ -389,28 +389,40 @@ int saved_each(const struct saved *s, int (*fn)(void *ctx, const char *name), vo
 	return r;
 }
 
+static bool find_line(const struct saved *s, const char *name, char ret_hex[HEX_LEN + 1], uint64_t *ret_size)
+{
+	char listed[NAME_LEN];
+
+	for (const char *p = s->list; next_line(&p, ret_hex, ret_size, listed);)
+		if (!strcmp(listed, name))
+			return true;
+	return false;
+}
+
+bool saved_matches(const struct saved *s, const char *name, int fd)
+{
+	char hex[HEX_LEN + 1], found[HEX_LEN + 1];
+	uint64_t size;
+
+	return find_line(s, name, hex, &size) && !pass(fd, -1, s->skips_zeros, size, found, &size) && !strcmp(hex, found);
+}
+
 int saved_extract(const struct saved *s, const char *name, int to)
 {
-	char hex[HEX_LEN + 1], found[HEX_LEN + 1], listed[NAME_LEN];
+	char hex[HEX_LEN + 1], found[HEX_LEN + 1];
 	_cleanup_close_ int from = -1, copy = reopen_to_read(to);
-	const char *p = s->list;
 	uint64_t size, got;
 	struct stat st;
 	int r;
 
-	while (next_line(&p, hex, &size, listed)) {
-		if (strcmp(listed, name) != 0)
-			continue;
-		from = open_one(s, name);
-		if (from < 0 || fstat(from, &st))
-			return from < 0 ? from : -errno;
-		if ((uint64_t)st.st_size != size)
-			return -EKEYREJECTED;
-		/* What is looked at is what TO has then: that is nobody else's. */
-		r = copied_there(from, to) ? pass(copy < 0 ? to : copy, -1, s->skips_zeros, size, found, &got) : pass(from, to, s->skips_zeros, size, found, &got);
-		return r ? r : strcmp(hex, found) ? -EKEYREJECTED : 0;
-	}
-	return -ENOENT;
+	from = find_line(s, name, hex, &size) ? open_one(s, name) : -ENOENT;
+	if (from < 0 || fstat(from, &st))
+		return from < 0 ? from : -errno;
+	if ((uint64_t)st.st_size != size)
+		return -EKEYREJECTED;
+	/* What is looked at is what TO has then: that is nobody else's. */
+	r = copied_there(from, to) ? pass(copy < 0 ? to : copy, -1, s->skips_zeros, size, found, &got) : pass(from, to, s->skips_zeros, size, found, &got);
+	return r ? r : strcmp(hex, found) ? -EKEYREJECTED : 0;
 }
 
 int saved_spool(const struct saved *s, int access_mode)
@@ -420,10 +432,11 @@ int saved_spool(const struct saved *s, int access_mode)
 	/* One that was left by who was killed just here. */
 	unlinkat(s->dir, SPOOL, 0);
 	fd = openat(s->dir, SPOOL, access_mode | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
-	if (fd < 0)
-		return -errno;
-	unlinkat(s->dir, SPOOL, 0);
-	return fd;
+	if (fd >= 0)
+		unlinkat(s->dir, SPOOL, 0);
+	else
+		fd = open(s->scratch, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+	return fd < 0 ? -errno : fd;
 }
 
 int saved_read(const struct saved *s, const char *name, char **ret_buf, size_t *ret_len)

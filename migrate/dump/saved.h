@@ -22,6 +22,7 @@ struct saved {
 	struct rights owner; /* whose the files are, and made with whose rights */
 	char *list;	   /* the manifest's lines of files */
 	size_t len;
+	const char *scratch; /* a directory for saved_spool(), in case `dir` is read-only */
 	bool is_vm; /* a virtual machine is being saved */
 	bool skips_zeros; /* its sums do, so that holes cost no time; from level 9 on */
 };
@@ -44,6 +45,8 @@ int saved_seal(struct saved *s, const char *head, const char *tls_dir);
 int saved_open(const char *path, const struct rights *reader, const char *tls_dir, struct saved *ret_s, char **ret_head, uint32_t *ret_node, uint8_t ret_key[32]);
 /* Calls FN with the name of each file, until it fails. */
 int saved_each(const struct saved *s, int (*fn)(void *ctx, const char *name), void *ctx);
+/* Does FD have the contents that were saved as NAME? */
+bool saved_matches(const struct saved *s, const char *name, int fd);
 /* Copies a file to TO, which is empty and nobody else's. -EKEYREJECTED: it is not what was saved, and TO must not be used. */
 int saved_extract(const struct saved *s, const char *name, int to);
 /*

@@ -16,9 +16,16 @@
 
 #include "common/cleanup.h"
 #include "common/nsec.h"
+#include "migrate/dump/replace.h"
+
+/* How a regular file differs from its entry. A missing file is not compared. */
+enum change { NOT_COMPARED, CHANGED_NOTHING, CHANGED_ATTRIBUTES, CHANGED_CONTENTS };
+enum { COPY_NAME_SIZE = 32 };
 
 struct restore {
 	struct saved_dir *d;
+	const struct saved *saved;
+	enum change *changes; /* for each entry */
 	struct saved_dir_restore *how;
 	int top;
 	/* The entry at hand. */
@@ -48,8 +55,52 @@ static bool is_unchanged(const struct stat *st, const struct saved_dir_entry *e)
 	       nsec_of(st->st_ctim) == e->ctime;
 }
 
+/* The modes of the user's own files must not be in the way. They are restored in the end. */
+static void allow_owner(int dir, const char *name, mode_t needed)
+{
+	struct stat st;
+
+	if (!fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) && needed & ~st.st_mode)
+		fchmodat(dir, name, (st.st_mode & ALLPERMS) | needed, AT_SYMLINK_NOFOLLOW);
+}
+
+static const char *name_of_copy(size_t nr, char ret_name[COPY_NAME_SIZE])
+{
+	snprintf(ret_name, COPY_NAME_SIZE, SAVED_DIR_LIST ".%zu", nr);
+	return ret_name;
+}
+
+static enum change compare(const struct restore *rs, int dir, const struct stat *st, size_t nr)
+{
+	const struct saved_dir_entry *e = &rs->d->entries[nr];
+	_cleanup_close_ int fd = -1;
+	char name[COPY_NAME_SIZE];
+
+	if (is_unchanged(st, e))
+		return CHANGED_NOTHING;
+	/* A new link to another file must not get the saved attributes. */
+	if (!e->has_copy || (uint64_t)st->st_size != e->size ||
+	    (st->st_ino != e->ino && st->st_nlink > 1))
+		return CHANGED_CONTENTS;
+	allow_owner(dir, e->name, S_IRUSR);
+	fd = saved_dir_open_below(dir, e->name, O_RDONLY | O_NONBLOCK);
+	return fd >= 0 && saved_matches(rs->saved, name_of_copy(nr, name), fd) ?
+		       CHANGED_ATTRIBUTES :
+		       CHANGED_CONTENTS;
+}
+
+static bool has_other_contents(struct restore *rs, int dir, const struct stat *st,
+			       const struct saved_dir_entry *e)
+{
+	const size_t nr = (size_t)(e - rs->d->entries);
+
+	if (rs->changes[nr] == NOT_COMPARED)
+		rs->changes[nr] = compare(rs, dir, st, nr);
+	return rs->changes[nr] == CHANGED_CONTENTS;
+}
+
 /* Has NAME come after the checkpoint, or in the place of E? */
-static bool is_newer(int dir, const char *name, const struct stat *st,
+static bool is_newer(struct restore *rs, int dir, const char *name, const struct stat *st,
 		     const struct saved_dir_entry *e)
 {
 	char target[PATH_MAX] = "";
@@ -59,7 +110,7 @@ static bool is_newer(int dir, const char *name, const struct stat *st,
 	if (S_ISLNK(e->mode))
 		return readlinkat(dir, name, target, sizeof(target) - 1) < 0 ||
 		       strcmp(target, e->target) != 0;
-	return S_ISREG(e->mode) && st->st_ino != e->ino && !is_unchanged(st, e);
+	return S_ISREG(e->mode) && st->st_ino != e->ino && has_other_contents(rs, dir, st, e);
 }
 
 static int make_newer(struct restore *rs)
@@ -94,15 +145,6 @@ static int open_newer(struct restore *rs)
 	return at;
 }
 
-/* The modes of the user's own files must not be in the way. They are restored in the end. */
-static void allow_owner(int dir, const char *name, mode_t needed)
-{
-	struct stat st;
-
-	if (!fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) && needed & ~st.st_mode)
-		fchmodat(dir, name, (st.st_mode & ALLPERMS) | needed, AT_SYMLINK_NOFOLLOW);
-}
-
 static int move_to_newer(struct restore *rs, int dir, const char *name)
 {
 	_cleanup_close_ int to = open_newer(rs);
@@ -113,16 +155,13 @@ static int move_to_newer(struct restore *rs, int dir, const char *name)
 	return renameat2(dir, name, to, name, RENAME_NOREPLACE) ? -errno : 0;
 }
 
-/* The file keeps its inode, for its other names and for those who have it open. */
 static int copy_to_newer(struct restore *rs, int dir, const char *name)
 {
 	_cleanup_close_ int from = saved_dir_open_below(dir, name, O_RDONLY | O_NONBLOCK);
-	_cleanup_close_ int parent = from < 0 ? from : open_newer(rs);
-	_cleanup_close_ int to = parent < 0 ? parent :
-					      saved_dir_open_below(parent, name,
-								   O_WRONLY | O_CREAT | O_EXCL);
+	_cleanup_close_ int parent = from < 0 ? from : open_newer(rs), copy = -1;
+	const struct kept_copy where = { parent, name, SAVED_DIR_NEWER "part" };
 
-	return to < 0 ? to : saved_copy(from, to) ?: fsync(to) ? -errno : 0;
+	return parent < 0 ? parent : replace_keep(from, 0, where, &copy);
 }
 
 static int keep_newer(struct restore *rs, int dir, const char *name, bool copies)
@@ -136,9 +175,9 @@ static int keep_newer(struct restore *rs, int dir, const char *name, bool copies
 		return errno == ENOENT ? 0 : -errno;
 	if (S_ISDIR(st.st_mode))
 		allow_owner(dir, name, S_IRWXU);
-	if (is_newer(dir, name, &st, e))
+	if (is_newer(rs, dir, name, &st, e))
 		return move_to_newer(rs, dir, name);
-	if (!copies || !e->has_copy || is_unchanged(&st, e))
+	if (!copies || !e->has_copy || !has_other_contents(rs, dir, &st, e))
 		return 0;
 	allow_owner(dir, name, S_IRUSR);
 	return copy_to_newer(rs, dir, name);
@@ -243,25 +282,22 @@ static int set_attributes(int fd, const struct saved_dir_entry *e)
 	return r;
 }
 
-/* 1 if the file at hand must be written. */
-static int has_changed(void *restore)
+static int open_to_read(void *restore)
 {
 	const struct restore *rs = restore;
-	_cleanup_close_ int fd = saved_dir_open_below(rs->top, rs->path, O_PATH);
-	struct stat st;
 
-	return fd < 0 || fstat(fd, &st) || !is_unchanged(&st, rs->e);
+	return saved_dir_open_below(rs->top, rs->path, O_RDONLY | O_NONBLOCK);
 }
 
 static int open_to_write(void *restore)
 {
 	const struct restore *rs = restore;
-	_cleanup_close_ int old = saved_dir_open_below(rs->top, rs->path, O_RDONLY | O_NONBLOCK);
+	_cleanup_close_ int old = open_to_read(restore);
 	struct stat st;
 
 	if (old >= 0 && !fstat(old, &st) && !(st.st_mode & S_IWUSR))
 		fchmod(old, (st.st_mode & ALLPERMS) | S_IWUSR);
-	return saved_dir_open_below(rs->top, rs->path, O_WRONLY | O_CREAT | O_TRUNC | O_NONBLOCK);
+	return saved_dir_open_below(rs->top, rs->path, O_WRONLY | O_CREAT | O_NONBLOCK);
 }
 
 static int finish_file(void *restore)
@@ -272,29 +308,29 @@ static int finish_file(void *restore)
 }
 
 /* Nothing is overwritten before its copy is known to be what was saved. */
-static int restore_file(struct restore *rs, const struct saved *s)
+static int restore_file(struct restore *rs, size_t nr)
 {
+	const bool writes = rs->changes[nr] != CHANGED_ATTRIBUTES;
 	const struct rights *rights = &rs->d->head.rights;
 	_cleanup_close_ int spool = -1, fd = -1;
-	char name[32];
+	char name[COPY_NAME_SIZE];
 	struct stat st;
-	int r = rights_use(rights, has_changed, rs);
+	int r = 0;
 
-	if (r <= 0)
-		return r;
-	snprintf(name, sizeof(name), SAVED_DIR_LIST ".%td", rs->e - rs->d->entries);
-	spool = rs->how->open_spool(rs->how->ctx);
-	r = spool < 0 ? spool : saved_extract(s, name, spool);
+	if (writes) {
+		spool = saved_spool(rs->saved, O_WRONLY);
+		r = spool < 0 ? spool : saved_extract(rs->saved, name_of_copy(nr, name), spool);
+	}
 	if (r)
 		return saved_dir_fail(rs->d, r, rs->path,
 				      r == -EKEYREJECTED ?
 					      "its copy in the checkpoint was changed" :
 					      NULL);
-	fd = rs->file = rights_use(rights, open_to_write, rs);
+	fd = rs->file = rights_use(rights, writes ? open_to_write : open_to_read, rs);
 	if (fd < 0 || fstat(fd, &st))
 		return fd < 0 ? fd : -errno;
 	rs->how->restored(rs->how->ctx, rs->path, rs->e->ino, st.st_ino);
-	return saved_copy(spool, fd) ?: rights_use(rights, finish_file, rs);
+	return (writes ? replace_contents(fd, spool) : 0) ?: rights_use(rights, finish_file, rs);
 }
 
 static int finish_directory(void *restore)
@@ -324,9 +360,10 @@ static int make_top(void *dir)
 int saved_dir_restore(struct saved_dir *d, const struct saved *s, struct saved_dir_restore *how)
 {
 	const struct rights *rights = &d->head.rights;
-	struct restore rs = { .d = d, .how = how };
+	_cleanup_free_ enum change *changes = calloc(d->nr, sizeof(*changes));
+	struct restore rs = { d, s, changes, how };
 	_cleanup_close_ int top = -1;
-	int r = 0;
+	int r = changes ? 0 : -ENOMEM;
 
 	rights_use(rights, make_top, d);
 	top = rs.top = saved_dir_open(d, s);
@@ -336,8 +373,8 @@ int saved_dir_restore(struct saved_dir *d, const struct saved *s, struct saved_d
 		if (S_ISDIR(d->entries[i].mode))
 			r = go_to(&rs, i) ?: rights_use(rights, restore_names, &rs);
 	for (size_t i = 0; !r && i < d->nr; i++)
-		if (d->entries[i].has_copy)
-			r = go_to(&rs, i) ?: restore_file(&rs, s);
+		if (d->entries[i].has_copy && changes[i] != CHANGED_NOTHING)
+			r = go_to(&rs, i) ?: restore_file(&rs, i);
 	for (size_t i = d->nr; !r && i--;)
 		if (S_ISDIR(d->entries[i].mode))
 			r = go_to(&rs, i) ?: rights_use(rights, finish_directory, &rs);

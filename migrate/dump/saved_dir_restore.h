@@ -6,8 +6,6 @@
 #include "migrate/dump/saved_dir.h"
 
 struct saved_dir_restore {
-	/* Returns an empty file without a name, or -errno. */
-	int (*open_spool)(void *ctx);
 	/* The file PATH has its saved contents again. It was inode OLD, and is NEW now. */
 	void (*restored)(void *ctx, const char *path, uint64_t old, uint64_t new);
 	void *ctx;

@@ -24,6 +24,7 @@
 #include "common/escape.h"
 #include "common/file.h"
 #include "common/log.h"
+#include "migrate/dump/replace.h"
 #include "migrate/guest/guest.h"
 #include "migrate/move/cpu_check.h"
 #include "migrate/plan/files.h"
@@ -143,15 +144,14 @@ struct tree_proc load_caller(struct service *svc, uint64_t move)
 static int take_image(void *ctx, const char *name)
 {
 	_cleanup_close_ int to = -1;
-	struct load *l = ((void **)ctx)[0];
-	struct saved *s = ((void **)ctx)[1];
+	struct load *l = ctx;
 	char path[600];
 
 	if (!strstr(name, ".img"))
 		return 0;
 	snprintf(path, sizeof(path), "%s/%s", l->images_path, name);
 	to = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	return to < 0 ? -errno : saved_extract(s, name, to);
+	return to < 0 ? -errno : saved_extract(&l->saved, name, to);
 }
 
 /* The file as its process could open it; or a new one in its place. */
@@ -201,23 +201,11 @@ static const char *explain(int error)
 					  strerror(-error);
 }
 
-static int replace_contents(struct load *l, const char *path, int from, int to)
+static int overwrite(struct load *l, const char *path, int from, int to)
 {
-	if (ftruncate(to, 0))
-		return -errno;
 	l->nr_overwritten++;
 	format_line(l->overwritten, sizeof(l->overwritten), "%s", path);
-	return saved_copy(from, to);
-}
-
-static int open_spool(const struct load *l)
-{
-	int fd = saved_spool(&l->saved, l->vm.buf ? O_RDWR : O_WRONLY);
-
-	/* The checkpoint's directory may be read-only. */
-	if (fd < 0)
-		fd = open(l->images_path, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
-	return fd < 0 ? -errno : fd;
+	return replace_contents(to, from);
 }
 
 static int take_vm_result(struct load *l, int error)
@@ -230,7 +218,7 @@ static int take_vm_result(struct load *l, int error)
 static int add_vm_file(struct load *l, const struct msg_move_file_req *f, int saved, int fd)
 {
 	const struct rights user = { f->user.uid, f->user.gid, f->groups };
-	_cleanup_close_ int spare = open_spool(l);
+	_cleanup_close_ int spare = saved_spool(&l->saved, O_RDWR);
 
 	return spare < 0 ? spare : take_vm_result(l, load_vm_add(&l->vm_files, &user, f->path, fd, saved, spare));
 }
@@ -256,7 +244,8 @@ static int check_backing_files(struct load *l, int root)
 /* Nothing is written over before it is known to be what was saved. */
 static int put_back_file(struct load *l, const struct msg_move_file_req *f, int root, uint64_t *ret_ino)
 {
-	_cleanup_close_ int spool = open_spool(l), fd = -1;
+	const int access_mode = l->vm.buf ? O_RDWR : O_WRONLY;
+	_cleanup_close_ int spool = saved_spool(&l->saved, access_mode), fd = -1;
 	char name[32];
 	struct stat st;
 	int r;
@@ -264,9 +253,9 @@ static int put_back_file(struct load *l, const struct msg_move_file_req *f, int 
 	snprintf(name, sizeof(name), "files.%u", f->nr);
 	r = spool < 0 ? spool : saved_extract(&l->saved, name, spool);
 	if (!r)
-		fd = open_copy(f, root, l->vm.buf ? O_RDWR : O_WRONLY);
+		fd = open_copy(f, root, access_mode);
 	if (!r)
-		r = fd < 0 ? fd : l->vm.buf ? add_vm_file(l, f, spool, fd) : replace_contents(l, f->path, spool, fd);
+		r = fd < 0 ? fd : l->vm.buf ? add_vm_file(l, f, spool, fd) : overwrite(l, f->path, spool, fd);
 	if (!r && fstat(fd, &st))
 		r = -errno;
 	if (!r)
@@ -274,28 +263,18 @@ static int put_back_file(struct load *l, const struct msg_move_file_req *f, int 
 	return r;
 }
 
-struct dir_put_back {
-	struct load *l;
-	struct msg_move_restore_req *restore;
-};
-
-static int open_dir_spool(void *ctx)
-{
-	return open_spool(((struct dir_put_back *)ctx)->l);
-}
-
 static void note_restored(void *ctx, const char *path, uint64_t old, uint64_t new)
 {
-	struct dir_put_back *b = ctx;
+	struct load *l = ctx;
 
-	b->l->nr_overwritten++;
-	format_line(b->l->overwritten, sizeof(b->l->overwritten), "%s/%s", b->l->dir.head.path, path);
-	exchange_inode(b->restore, old, new);
+	l->nr_overwritten++;
+	format_line(l->overwritten, sizeof(l->overwritten), "%s/%s", l->dir.head.path, path);
+	exchange_inode(&l->msg.restore, old, new);
 }
 
-static int put_back_dir(struct load *l, struct msg_move_restore_req *restore)
+static int put_back_dir(struct load *l)
 {
-	struct saved_dir_restore how = { open_dir_spool, note_restored, .ctx = &(struct dir_put_back){ l, restore } };
+	struct saved_dir_restore how = { note_restored, l };
 	const size_t used = strlen(l->warning);
 	int r = saved_dir_restore(&l->dir, &l->saved, &how);
 
@@ -312,15 +291,14 @@ static int put_back_files(struct load *l)
 {
 	_cleanup_close_ int root = open("/", O_PATH | O_DIRECTORY | O_CLOEXEC);
 	struct messages copies = { 0 };
-	struct msg_move_restore_req restore;
 	struct msg_move_file_req f;
 	struct wire_reader rd = { (uint8_t *)l->restore.buf, (uint8_t *)l->restore.buf + l->restore.len };
-	int r = saved_next_message(&rd, MSG_move_restore, &restore) == 1 ? 0 : -EBADMSG;
+	int r = saved_next_message(&rd, MSG_move_restore, &l->msg.restore) == 1 ? 0 : -EBADMSG;
 
 	if (!r && l->backing.buf)
 		r = check_backing_files(l, root);
 	if (!r && l->dir.nr)
-		r = put_back_dir(l, &restore);
+		r = put_back_dir(l);
 	if (!r)
 		r = saved_read(&l->saved, "copies", &copies.buf, &copies.len);
 	rd = (struct wire_reader){ (uint8_t *)copies.buf, (uint8_t *)copies.buf + copies.len };
@@ -333,7 +311,7 @@ static int put_back_files(struct load *l)
 		}
 		r = put_back_file(l, &f, root, &ino);
 		if (!r)
-			exchange_inode(&restore, f.move, ino);
+			exchange_inode(&l->msg.restore, f.move, ino);
 		else
 			refuse(l, r, "%.800s: %s", f.path, explain(r));
 	}
@@ -370,9 +348,9 @@ static int find_warnings(struct load *l)
 
 static int read_all(struct load *l, struct saved *s)
 {
-	void *ctx[] = { l, s };
 	int r = images_create(l->images_path);
 
+	s->scratch = l->images_path;
 	if (!r)
 		r = saved_read(s, "begin", &l->begin.buf, &l->begin.len);
 	if (!r)
@@ -382,7 +360,7 @@ static int read_all(struct load *l, struct saved *s)
 	if (!r)
 		r = saved_each(s, take_optional, l);
 	if (!r)
-		r = saved_each(s, take_image, ctx);
+		r = saved_each(s, take_image, l);
 	if (r)
 		return r;
 	r = file_load(l->images_path, IMAGES_VM, IMAGES_VM_MAX, &l->vm.buf, &l->vm.len);
@@ -504,9 +482,6 @@ static void ask_begin(struct load *l)
 /* Its processes get new cluster pids: the old ones may be others' by now. */
 static void ask_restore(struct load *l)
 {
-	struct wire_reader rd = { (uint8_t *)l->restore.buf, (uint8_t *)l->restore.buf + l->restore.len };
-
-	saved_next_message(&rd, MSG_move_restore, &l->msg.restore);
 	l->msg.restore.move = l->move;
 	l->msg.restore.pids = (struct wire_blob){ 0 };
 	l->msg.restore.parent = l->msg.restore.parent_cpid = 0; /* whoever that was has nothing to do with it */

@@ -10,7 +10,7 @@
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
-#include "migrate/dump/saved.h"
+#include "migrate/dump/replace.h"
 
 #define BACKUP ".before-restart"
 #define INCOMPLETE BACKUP ".part"
@@ -68,48 +68,22 @@ static int find_backup(void *file)
 	return lstat(name_of(file, BACKUP, name), &st) ? -errno : 0;
 }
 
-static int create_backup(void *file)
-{
-	char name[NAME_SIZE];
-	int fd;
-
-	unlink(name_of(file, INCOMPLETE, name));
-	fd = open(name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	return fd < 0 ? -errno : fd;
-}
-
-static int complete_backup(void *file)
-{
-	const struct load_vm_file *f = file;
-	char from[NAME_SIZE], to[NAME_SIZE];
-
-	if (fsync(f->backup) || rename(name_of(f, INCOMPLETE, from), name_of(f, BACKUP, to)))
-		return -errno;
-	return fsync(f->backup) ? -errno : 0;
-}
-
 static int remove_backup(void *file)
 {
-	const struct load_vm_file *f = file;
 	char name[NAME_SIZE];
 
-	return unlink(name_of(f, f->is_touched ? BACKUP : INCOMPLETE, name)) ? -errno : 0;
+	return unlink(name_of(file, BACKUP, name)) ? -errno : 0;
 }
 
 static int back_up(struct load_vm *vm, struct load_vm_file *f)
 {
-	const int named = rights_use(&vm->user, create_backup, f);
-	int r;
+	char name[NAME_SIZE], partial[NAME_SIZE];
+	const struct kept_copy where = { AT_FDCWD, name_of(f, BACKUP, name),
+					 name_of(f, INCOMPLETE, partial), &vm->user };
+	const int r = replace_keep(f->fd, 0, where, &f->backup);
 
-	if (named >= 0) {
-		close(f->backup);
-		f->backup = named;
-		f->is_backup_named = true;
-	}
-	r = saved_copy(f->fd, f->backup);
-	if (!r && f->is_backup_named)
-		r = rights_use(&vm->user, complete_backup, f);
-	if (r)
+	f->is_backup_named = !r;
+	if (r < 0)
 		format_line(vm->problem, sizeof(vm->problem),
 			    "%.600s: cannot keep a copy during the restart: %s: free space, or "
 			    "delete this file if you no longer need its contents",
@@ -119,13 +93,6 @@ static int back_up(struct load_vm *vm, struct load_vm_file *f)
 
 /* ---- contents ---- */
 
-static int overwrite(int from, int to)
-{
-	const int r = ftruncate(to, 0) ? -errno : saved_copy(from, to);
-
-	return r ?: fsync(to) ? -errno : 0;
-}
-
 static int replace(struct load_vm *vm, struct load_vm_file *f)
 {
 	/* This keeps qemu-img out, and does not conflict with the QEMU that waits. */
@@ -134,10 +101,10 @@ static int replace(struct load_vm *vm, struct load_vm_file *f)
 	if (r)
 		return explain(vm, f, r, NULL);
 	r = back_up(vm, f);
-	if (r)
+	if (r < 0)
 		return r;
 	f->is_touched = true;
-	r = overwrite(f->saved, f->fd) ?: keep_first_byte(f->fd);
+	r = replace_contents(f->fd, f->saved) ?: keep_first_byte(f->fd);
 	f->is_replaced = !r;
 	return r ? explain(vm, f, r, NULL) : 0;
 }
@@ -175,7 +142,7 @@ static bool has_same_layout(const struct load_vm_file *f)
 static int roll_back(struct load_vm *vm, const struct load_vm_file *f)
 {
 	/* If only the answer to the commit was lost, the guest runs, and keeps its disk. */
-	const int r = wait_until_unused(f->fd) ?: overwrite(f->backup, f->fd);
+	const int r = wait_until_unused(f->fd) ?: replace_contents(f->fd, f->backup);
 
 	if (r && f->is_backup_named)
 		format_line(

@@ -5,7 +5,6 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -14,6 +13,7 @@
 #include "common/escape.h"
 #include "common/file.h"
 #include "common/text_file.h"
+#include "migrate/dump/replace.h"
 #include "migrate/dump/saved.h"
 
 enum { PIECE = 256 << 10, LIST_MAX = 32 << 20 };
@@ -36,18 +36,15 @@ static int copy_end(const struct resume_dir *d, const char *path, int file, off_
 {
 	_cleanup_close_ int copy = -1;
 	char dir[PATH_MAX + 64];
-	ssize_t len;
 
 	mkdirat(d->fd, "cut", 0700);
 	snprintf(dir, sizeof(dir), "%s/cut/%lld-XXXXXX", d->path, (long long)offset);
 	if (!mkdtemp(dir) || symlink(path, PATH_JOIN(dir, "file")))
 		return -errno;
-	copy = open(PATH_JOIN(dir, "bytes"), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-	if (copy < 0)
-		return -errno;
-	while ((len = sendfile(copy, file, &offset, PIECE)) > 0)
-		;
-	return len || fsync(copy) ? -errno : 0;
+	return replace_keep(file, offset,
+			    (struct kept_copy){ AT_FDCWD, PATH_JOIN(dir, "bytes"),
+						PATH_JOIN(dir, "part") },
+			    &copy);
 }
 
 /* 1: it stays; 0: it is put back; -errno. */
@@ -130,6 +127,7 @@ static void check_cut(const char *dir, off_t offset)
 	}
 	unlink(link);
 	unlink(bytes);
+	unlink(PATH_JOIN(dir, "part"));
 	rmdir(dir);
 }
 

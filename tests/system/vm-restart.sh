@@ -106,6 +106,18 @@ as_user node1 touch disk.qcow2.before-restart
 must_fail "rename or delete it" as_user node1 cfs restart --node node2 saved
 as_user node1 rm disk.qcow2.before-restart
 
+step "a restart that is killed at any step leaves the newer disk or its complete backup"
+for nr in 1 2 3 4; do
+	as_user node1 sh -c 'echo newer >disk.qcow2'
+	arm node1 "restart_file:kill:$nr"
+	eventually 30 "node1 runs jobs" as_user node1 cfs run true </dev/null
+	! as_user node1 cfs restart saved </dev/null || fail "step $nr has not killed the restart"
+	((nr == 1)) || as_user node1 mv disk.qcow2.before-restart disk.qcow2
+	must_be "the disk after step $nr" "$(as_user node1 cat disk.qcow2)" newer
+	eventually 30 "node1 runs jobs" as_user node1 cfs run true </dev/null
+done
+restart_works
+
 step "the disk is put back if the machine dies between its vote and the commit"
 stop_before_vote
 restart_fails "ended before it could run" &

@@ -1,0 +1,62 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+#
+# A restart that is killed at any step of putting a file back loses nothing, and can be repeated.
+# vm-restart.sh does the same for a disk. A restart also leaves alone what it need not put back.
+# shellcheck disable=SC2016 # for the nodes' shells
+. "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/addresses.sh"
+exec </dev/null
+
+user() { on "${2:-node1}" setpriv --reuid 1234 --regid 1234 --clear-groups env -C /cluster/w bash -ec "$1"; } # SCRIPT [NODE]
+await_daemon() { eventually 30 "node1 runs jobs" user 'cfs run true'; }
+# Saves a shell between its two scripts, after another program has run OTHER.
+save() # BEFORE AFTER OTHER OPTIONS
+{
+	user "rm -rf saved ready; mkfifo ready
+		sh -ec '$1; echo >ready; until [ -e saved/signature -a ! -e ready ]; do sleep 1; done; $2' >/dev/null 2>&1 &
+		read <ready; $3; cfs checkpoint $4 \$! saved; kill \$!; wait; rm ready"
+}
+
+lab up 2
+on node1 install -d -o 1234 /cluster/w
+
+step "a restart is killed at four steps for a file of --files, and at two for an open file"
+save 'mkdir d; echo saved >d/closed; exec 3>open; echo saved >&3' 'cat d/closed >&3' : '--files d'
+states=('newer, newer,' 'newer, newer, newer' ', newer, newer' 'saved, newer, newer' 'saved, , newer' 'saved, saved, newer')
+for nr in {1..6}; do
+	user 'rm -rf d/.newer*; echo newer | tee open >d/closed'
+	arm node1 "restart_file:kill:$nr"
+	await_daemon
+	! user 'cfs restart saved' || fail "step $nr has not killed the restart"
+	must_be "the closed file, the open file and the copy after step $nr" \
+		"$(user 'echo $(<d/closed), $(<open), $(cat d/.newer*/closed)')" "${states[nr - 1]}"
+	await_daemon
+	user 'cfs restart saved'
+	must_be "the result and the first copy" "$(user 'cat open d/.newer*/closed | xargs')" "saved saved newer"
+done
+
+step "a file with the saved contents only gets its attributes back"
+attributes=$(user 'rm -r d/.newer*; stat -c "%a %y" d/closed')
+for change in : 'chmod 0 d/closed' 'cp d/closed new; mv new d/closed'; do
+	must_be "the messages and files after '$change'" "$(user "$change; cfs restart saved 2>&1; ls -A d")" closed
+	must_be "the attributes" "$(user 'stat -c "%a %y" d/closed')" "$attributes"
+done
+
+step "cfs run --resume is killed at each step of cutting another program's line off a file"
+job="cfs run --resume=run sh -c 'exec 3>>log; echo first >&3; until [ -e go ]; do sleep 1; done; echo last >&3' >/dev/null"
+for victim in command:1 command:2 daemon:1 daemon:2; do
+	fault=restart_file:kill:${victim#*:}
+	# Without clean-end, and with an old date, the line could be the job's own.
+	user "rm -rf run log go; $job & until [ -s log ]; do sleep 0.1; done; sleep 0.5; kill \$!; wait
+		rm run/clean-end; echo other >>log; touch -d '1 minute ago' log; touch go"
+	if [[ $victim == daemon:* ]]; then
+		arm node1 "$fault"
+		await_daemon
+		fault=
+	fi
+	! user "CFS_FAULT=$fault $job" || fail "$victim has not killed the restart"
+	await_daemon
+	user "$job"
+	must_be "the file and its cut end after $victim" "$(user 'cat log run/cut/*/bytes | uniq | xargs')" "first last other"
+done

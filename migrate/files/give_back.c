@@ -23,6 +23,7 @@ struct merge {
 	struct private_file *changed; /* of those, with the directories above them */
 	struct private_file *dirs;    /* the directories that were put, as home has them; `link` is their path there */
 	struct private_file *kept;    /* what cannot go home, with the directories above it */
+	struct private_file *unclaimed; /* PRIVATE_UNCLAIMED files that home lacks and the job has not changed */
 	bool leaves[PRIVATE_DIRS + 1]; /* something there does not go home, and may be what it has removed under another name */
 	unsigned nr_lines;
 };
@@ -104,7 +105,27 @@ static bool has_changed(const struct merge *m, const struct wire_pfile *f)
 		if (fd < 0 || private_read(fd, f->size, NULL, NULL, &sum))
 			return true;
 	}
-	return private_mark(f, sum) != base->mark;
+	return private_mark(f, sum) != (base->mark | 1);
+}
+
+/* See private_base_adopt(). */
+static bool home_lacks(const struct wire_pfile *base)
+{
+	return base && base->mark && !(base->mark & 1);
+}
+
+/* If the job brings a directory back, it also brings back all that was in it. */
+static int claim_by_directory(struct merge *m)
+{
+	char above[PATH_MAX];
+	int r = 0;
+
+	private_sort(&m->unclaimed);
+	PRIVATE_FOREACH(m->unclaimed, e)
+		if (!r && private_parent(e->f.path, above) && private_find(m->changed, above) &&
+		    home_lacks(private_find(m->conf->base->files, above)))
+			r = add_with_parents(m, &m->changed, private_find(m->now, e->f.path));
+	return r;
 }
 
 /* Shared memory is of no use when those who shared it are gone. */
@@ -118,13 +139,22 @@ static int find_changes(struct merge *m)
 		r = 0;
 	}
 	PRIVATE_FOREACH(m->now, e) {
-		if (r || !goes_home(e->f.mode) || !has_changed(m, &e->f))
+		const struct wire_pfile *base = private_find(m->conf->base->files, e->f.path);
+		bool is_changed;
+
+		if (r || !goes_home(e->f.mode))
+			continue;
+		is_changed = has_changed(m, &e->f);
+		if (!is_changed && !home_lacks(base))
 			continue;
 		if (private_dir_of(e->f.path) == PRIVATE_SHM && !m->conf->is_return)
 			m->leaves[PRIVATE_SHM] = true;
+		else if (!is_changed && base->opaque & PRIVATE_UNCLAIMED)
+			r = private_set(&m->unclaimed, base);
 		else
 			r = add_with_parents(m, &m->changed, &e->f);
 	}
+	r = r ?: claim_by_directory(m);
 	private_sort(&m->changed);
 	return r;
 }
@@ -300,6 +330,21 @@ static void remove_all(struct merge *m, enum removal when)
 	}
 }
 
+/* At home, another program's lock would never be released. But the file may be a result of the job, so it is not dropped. */
+static int keep_unclaimed(struct merge *m)
+{
+	PRIVATE_FOREACH(m->unclaimed, e) {
+		if (private_find(m->changed, e->f.path))
+			continue;
+		if (add_with_parents(m, &m->kept, private_find(m->now, e->f.path)))
+			return -ENOMEM;
+		say(m, "/%s is not copied back, because another program may have made it\n", e->f.path);
+		e->f.mark |= 1; /* The next merge does not keep it again. */
+		private_base_note(m->conf->base, &e->f);
+	}
+	return 0;
+}
+
 /* The directory is the user's only when all is in it. */
 static int keep_here(struct merge *m)
 {
@@ -338,15 +383,18 @@ int give_back(const struct give_back_conf *conf)
 	if (!r && !m.kept)
 		remove_all(&m, REMOVED_LAST);
 	close_directories(&m);
-	if (m.nr_lines > LINES_MAX)
-		fprintf(conf->say, "messages about %u more files are left out\n", m.nr_lines - LINES_MAX);
 	if (m.kept && conf->ret_is_incomplete)
 		*conf->ret_is_incomplete = true;
+	if (!r && conf->keep)
+		r = keep_unclaimed(&m);
+	if (m.nr_lines > LINES_MAX)
+		fprintf(conf->say, "messages about %u more files are left out\n", m.nr_lines - LINES_MAX);
 	if (!r && m.kept && conf->keep)
 		r = keep_here(&m);
 	private_clear(&m.now);
 	private_clear(&m.changed);
 	private_clear(&m.dirs);
 	private_clear(&m.kept);
+	private_clear(&m.unclaimed);
 	return r;
 }

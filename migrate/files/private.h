@@ -110,6 +110,9 @@ int private_read_layers(int layers, struct private_file **table);
 
 /* ---- the base (private_base.c) ---- */
 
+/* A bit of `opaque` in a base: a checkpoint took the file by its date alone, so another program may have made it. */
+#define PRIVATE_UNCLAIMED 2u
+
 struct private_base {
 	int fd;
 	uint64_t read; /* so much of it is in FILES */

@@ -149,7 +149,7 @@ int private_base_adopt(const char *images_path, uint32_t node)
 	/* What it had made and this node lacks has to come home, changed or not: no file has an even mark. */
 	PRIVATE_FOREACH(base.files, e)
 		if (e->f.mark && private_look(root, e->f.path, &here) == -ENOENT)
-			e->f.mark = 2;
+			e->f.mark &= ~UINT64_C(1);
 	base.origin.node = node;
 	base.origin.within = "";
 	return r ? r : private_base_write(images, &base.origin, base.files);

@@ -243,7 +243,7 @@ on node1 pkill -fx 'sleep 2000'
 step "large local files are saved, open or closed, and a warning names one that did not fit"
 on node1 env -C /cluster/w setsid -f sh -c 'exec </dev/null >/dev/null 2>&1 3>/tmp/open
 	yes | head -c 70M | tee /tmp/closed >&3; fallocate -l 1100M /tmp/huge
-	echo $$ >large.pid; until [ -e large.go ]; do sleep 0.2; done; cat /tmp/open /tmp/closed | wc -c >large.size'
+	echo $$ >large.pid; until [ -e large.go ]; do sleep 0.2; done; cat /tmp/open /tmp/closed | wc -c >large.size; rm /tmp/closed'
 eventually 30 "the files are written" on node1 test -s /cluster/w/large.pid
 pid=$(on node1 cat /cluster/w/large.pid)
 said=$(on node1 cfs checkpoint "$pid" /cluster/saved/large 2>&1) && [[ $said == *"lacks /tmp/huge"* ]] || fail "it said: $said"

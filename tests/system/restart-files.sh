@@ -60,3 +60,15 @@ for victim in command:1 command:2 daemon:1 daemon:2; do
 	user "$job"
 	must_be "the file and its cut end after $victim" "$(user 'cat log run/cut/*/bytes | uniq | xargs')" "first last other"
 done
+
+step "a restart brings back no removed file of another program, and loses none of its own"
+save 'mkdir /tmp/parts; for f in parts/1 changed result; do echo 1 >/tmp/$f; done; exec 3>/tmp/held' \
+	'cp /tmp/result /tmp/parts/2; echo 2 >>/tmp/changed' 'mkdir /tmp/lock; echo other >/tmp/other' ''
+user 'cd /tmp; rm -r parts changed result held lock other'
+for node in node1 node2; do
+	said=$(user 'cfs restart saved 2>&1' $node)
+	must_be "/tmp of $node" "$(user 'cd /tmp; echo * parts/*' $node)" "changed held parts parts/1 parts/2"
+	[[ $said == *"/tmp/result is not copied back"* && $said =~ /var/tmp/cfs-kept-[[:alnum:]]+ ]] || fail "it said: $said"
+	kept=${BASH_REMATCH[0]}
+	must_be "the kept files" "$(user "cd $kept/tmp; echo * \$(<result); rm -r $kept" $node)" "lock other result 1"
+done

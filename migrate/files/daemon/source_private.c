@@ -45,6 +45,7 @@ struct choice {
 	struct private_file *layers, *files; /* what goes along of its layers, and of ROOT */
 	struct private_file *wanted; /* what the target copies from home */
 	struct private_file *places; /* the directories that it holds, or has a file in */
+	struct private_file *unclaimed; /* of `files`: see PRIVATE_UNCLAIMED */
 	char *written; /* of written_load(); NULL: the dates must tell what it has made */
 	size_t written_len;
 	uint64_t bytes, max;
@@ -60,6 +61,7 @@ static void choice_release(struct choice *c)
 	private_clear(&c->files);
 	private_clear(&c->wanted);
 	private_clear(&c->places);
+	private_clear(&c->unclaimed);
 	free(c->written);
 	cleanup_close_p(&c->root);
 }
@@ -167,6 +169,7 @@ static bool may_have_made(const struct choice *c, const char *name, const char *
 static int choose_if_born(void *ctx, int dir, const char *name, const char *path)
 {
 	struct choice *c = ctx;
+	const bool is_unwatched = c->s->p.kind == SOURCE_CHECKPOINT && !c->needs_all;
 	struct private_version v;
 
 	if (is_chosen(c, path))
@@ -174,7 +177,7 @@ static int choose_if_born(void *ctx, int dir, const char *name, const char *path
 	if (is_born(c, dir, name) && may_have_made(c, name, path) && !private_stat(dir, name, path, &v) &&
 	    (S_ISREG(v.f.mode) || S_ISDIR(v.f.mode) || S_ISLNK(v.f.mode) || S_ISFIFO(v.f.mode))) {
 		if (c->bytes + cost_of(&v.f) <= c->max)
-			return choose(c, path);
+			return choose(c, path) ?: is_unwatched ? private_set(&c->unclaimed, &v.f) : 0;
 		format_line(c->left_out, sizeof(c->left_out),
 			    "the checkpoint lacks /%.400s, because it holds at most %u MB of local files: keep large files in /cluster", path,
 			    (unsigned)(c->max >> 20));
@@ -528,8 +531,11 @@ static int write_base(const struct choice *c, int images)
 	PRIVATE_FOREACH(c->files, e)
 		r = r ? r : private_set(&base.files, &e->f);
 	/* The original of a saved process goes on with its logs, and the copy would say it all again. */
-	PRIVATE_FOREACH(s->p.kind == SOURCE_CHECKPOINT ? base.files : NULL, e)
+	PRIVATE_FOREACH(s->p.kind == SOURCE_CHECKPOINT ? base.files : NULL, e) {
 		e->f.is_log = false;
+		if (private_find(c->unclaimed, e->f.path))
+			e->f.opaque |= PRIVATE_UNCLAIMED;
+	}
 	return r ? r : private_base_write(images, &base.origin, base.files);
 }
 

@@ -397,11 +397,9 @@ int source_final_tree(struct source *s)
 	int r = tree_read(&s->tree, s->p.root);
 
 	if (!r) {
-		s->conf = source_plan_conf(&s->svc->conf, &place, &s->tree, s->pipes);
+		s->conf = source_plan_conf(&s->svc->conf, s->p.kind, &place, &s->tree, s->pipes);
 		s->conf.as_copies = s->as_copies;
-		s->conf.is_move = s->p.kind == SOURCE_MOVE;
-		s->conf.is_checkpoint = s->p.kind == SOURCE_CHECKPOINT;
-		s->conf.tracer = tree_tracer(s->p.root);
+				s->conf.tracer = tree_tracer(s->p.root);
 		r = pack_pids(s);
 	}
 	if (!r)

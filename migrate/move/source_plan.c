@@ -42,7 +42,7 @@ struct plan_place source_place(const struct guest *guest)
 	return guest ? (struct plan_place){ .job = guest->job.root, .first = guest->root, .has_address = guest_has_address(guest), .is_vm = guest->is_vm } : (struct plan_place){ 0 };
 }
 
-struct plan_conf source_plan_conf(const struct service_conf *conf, const struct plan_place *place, const struct tree *tree,
+struct plan_conf source_plan_conf(const struct service_conf *conf, enum source_kind kind, const struct plan_place *place, const struct tree *tree,
 				  uint64_t ret_pipes[3])
 {
 	pid_t ns_of = place->job ? place->job : getpid();
@@ -56,6 +56,8 @@ struct plan_conf source_plan_conf(const struct service_conf *conf, const struct 
 		.netns = tree_namespace(place->job ? place->job : gettid(), "net"),
 		.has_address = place->has_address,
 		.is_vm = place->is_vm,
+		.is_move = kind == SOURCE_MOVE,
+		.is_checkpoint = kind == SOURCE_CHECKPOINT,
 		.relay = tree->procs[0].nspid == place->first ? place->job : 0,
 		.pipes = ret_pipes,
 	};
@@ -83,11 +85,9 @@ static void look(struct planning *p)
 	p->error = tree_read(&p->tree, p->params.root);
 	if (p->error)
 		return;
-	conf = source_plan_conf(&p->svc->conf, &p->place, &p->tree, p->pipes);
+	conf = source_plan_conf(&p->svc->conf, p->params.kind, &p->place, &p->tree, p->pipes);
 	conf.depends = p->params.depends;
 	conf.logs = &p->logs;
-	conf.is_move = p->params.kind == SOURCE_MOVE;
-	conf.is_checkpoint = p->params.kind == SOURCE_CHECKPOINT;
 	if (*p->criu_problem)
 		reasons_add(&p->reasons, "%s", p->criu_problem);
 	if (p->params.kind == SOURCE_MOVE)

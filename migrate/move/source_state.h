@@ -116,8 +116,9 @@ struct plan_place {
 };
 struct plan_place source_place(const struct guest *guest);
 /* What the plan must know; RET_PIPES as of struct plan_conf (source_plan.c). */
-struct plan_conf source_plan_conf(const struct service_conf *conf, const struct plan_place *place,
-				  const struct tree *tree, uint64_t ret_pipes[3]);
+struct plan_conf source_plan_conf(const struct service_conf *conf, enum source_kind kind,
+				  const struct plan_place *place, const struct tree *tree,
+				  uint64_t ret_pipes[3]);
 
 /* What the target is told; valid as long as S, and LIMITS. */
 void source_begin_message(struct source *s, char limits[LIMITS_LEN],

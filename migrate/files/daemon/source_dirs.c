@@ -89,7 +89,7 @@ void source_dirs_check(struct source *s)
 	st->dirs.layers = st->dirs.own_layers = st->dirs.base_lock = -1;
 	st->dirs.home = s->svc->conf.node_id;
 	/* For the second plan, which a worker makes while the guest may end. */
-	s->conf = source_plan_conf(&s->svc->conf, &place, &s->tree, s->pipes);
+	s->conf = source_plan_conf(&s->svc->conf, s->p.kind, &place, &s->tree, s->pipes);
 	s->as_copies = !transfer_is_at_target(s, TRANSFER_dirs);
 	if (s->whole)
 		st->dirs.own_layers = fcntl(g->layers, F_DUPFD_CLOEXEC, 0);

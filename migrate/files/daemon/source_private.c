@@ -459,7 +459,6 @@ static int plan_as_copies(struct source *s, struct reasons *reasons)
 	int r;
 
 	conf.as_copies = true;
-	conf.is_checkpoint = s->p.kind == SOURCE_CHECKPOINT;
 	conf.devs = NULL;
 	conf.pipes = pipes;
 	conf.logs = &logs;

@@ -413,14 +413,16 @@ static int open_outputs(struct run *r)
 }
 
 /* The first task of a step also speaks for those on other nodes, which cannot see srun. */
-static bool may_get_output_twice(const struct run *r, int fd)
+static bool may_get_output_twice(const struct run *r)
 {
-	const struct output *o = &r->outputs[fd - STDOUT_FILENO];
+	const struct output *o = r->outputs;
 	const bool is_first_task = r->slurm.nr_tasks > 1 && !r->slurm.rank;
+	const bool out = o[0].repeats || (is_first_task && !o[0].is_file);
+	const bool err = o[1].repeats || (is_first_task && !o[1].is_file);
 
-	if (o->repeats && (r->slurm.script || !r->slurm.nr_tasks))
+	if ((o[0].repeats || o[1].repeats) && (r->slurm.script || !r->slurm.nr_tasks))
 		return true;
-	return (o->repeats || (is_first_task && !o->is_file)) && srun_may_append(&r->slurm, fd);
+	return (out || err) && srun_may_append(&r->slurm, out, err);
 }
 
 /* Slurm runs the whole batch script again. These of its effects can spoil a result. */
@@ -433,7 +435,7 @@ static void warn_of_rerun(struct run *r)
 			    "steps into one script for --resume\n");
 	if (r->is_fresh)
 		return;
-	if (may_get_output_twice(r, STDOUT_FILENO) || may_get_output_twice(r, STDERR_FILENO))
+	if (may_get_output_twice(r))
 		print_error("cfs run: warning: a pipe gets the output of earlier runs again, so a "
 			    "reader that appends has it twice: redirect to a file with >\n");
 	ask_slurm(r);

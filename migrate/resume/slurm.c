@@ -209,12 +209,15 @@ bool slurm_name_matches(const char *pattern, const char *path)
 /* squeue gives the wrong default name for the tasks of an array. */
 bool slurm_is_output(const struct slurm_job *job, const char *path)
 {
-	char line[2 * PATH_MAX], *rest = line;
+	static char patterns[2 * PATH_MAX]; /* A process belongs to one job. */
+	char line[sizeof(patterns)], *rest = line;
 
 	if (slurm_name_matches("slurm-%j.out", path))
 		return true;
-	if (!ask_squeue(job, "--Format=StdOut:|,StdErr:|", line, sizeof(line)))
-		return false;
+	if (!*patterns &&
+	    !ask_squeue(job, "--Format=StdOut:|,StdErr:|", patterns, sizeof(patterns)))
+		*patterns = '|';
+	memcpy(line, patterns, sizeof(line));
 	while (rest)
 		if (slurm_name_matches(strsep(&rest, "|"), path))
 			return true;

@@ -58,7 +58,7 @@ static bool stream_may_append(const struct slurm_job *job, pid_t srun, int fd)
 	       text_file_read_link(link, path, sizeof(path)) && !slurm_is_output(job, path);
 }
 
-bool srun_may_append(const struct slurm_job *job, int fd)
+bool srun_may_append(const struct slurm_job *job, bool out, bool err)
 {
 	_cleanup_dir_ DIR *processes = opendir("/proc");
 	bool is_here = false;
@@ -66,7 +66,8 @@ bool srun_may_append(const struct slurm_job *job, int fd)
 	DIR_FOREACH_NUMBER(processes, pid) {
 		if (!srun_is_own(pid))
 			continue;
-		if (has_append_option(pid) || stream_may_append(job, pid, fd))
+		if (has_append_option(pid) || (out && stream_may_append(job, pid, STDOUT_FILENO)) ||
+		    (err && stream_may_append(job, pid, STDERR_FILENO)))
 			return true;
 		is_here = true;
 	}

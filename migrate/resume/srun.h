@@ -11,9 +11,9 @@
 /* Is PID an srun of the job that this process belongs to? */
 bool srun_is_own(pid_t pid);
 /*
- * May the place where srun puts a task's stream FD still have the output of earlier runs? Only
- * tasks on srun's node can tell. Elsewhere the first task assumes so.
+ * May srun put a task's standard output (if OUT) or error (if ERR) behind that of earlier runs?
+ * Only tasks on srun's node can tell. Elsewhere the first task assumes so.
  */
-bool srun_may_append(const struct slurm_job *job, int fd);
+bool srun_may_append(const struct slurm_job *job, bool out, bool err);
 
 #endif

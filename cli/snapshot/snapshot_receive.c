@@ -235,24 +235,35 @@ static int check_whole_stream(struct reception *rc, const struct stream_record *
 
 /* ---- changing the files ---- */
 
-static int save_former(struct reception *rc, const struct stream_record *begin)
+static int write_former(struct reception *rc, uint32_t id)
 {
+	const struct stream_record begin = { .kind = STREAM_begin, .name = "", .base_name = "" };
 	struct stream out = { .file = open_memstream(&rc->former, &rc->former_len) };
-	struct link *l = rc->rs.link;
-	uint32_t id;
 	int r;
 
 	if (!out.file)
 		return -errno;
-	r = link_create(l, (struct msg_snapshot_control_req){ .flags = SNAPSHOT_TEMPORARY }, &id);
+	r = stream_write(&out, &begin);
 	if (!r)
-		r = stream_write(&out, begin);
-	if (!r)
-		r = stream_send(&l->calls, SNAPSHOT_EMPTY, id, 0,
+		r = stream_send(&rc->rs.link->calls, SNAPSHOT_EMPTY, id, 0,
 				&(struct stream_sink){ stream_write, &out });
-	link_remove_temporary(l);
 	stream_release(&out);
 	return fclose(out.file) ? -ENOMEM : r;
+}
+
+/* Files that have appeared during the check must not fill the memory. reach_base() handles them. */
+static int save_former(struct reception *rc)
+{
+	struct link *l = rc->rs.link;
+	uint32_t id;
+	int r;
+
+	r = link_create(l, (struct msg_snapshot_control_req){ .flags = SNAPSHOT_TEMPORARY }, &id);
+	if (!r)
+		r = fs_call_list(&l->calls, id, INODE_ROOT, stop_listing, NULL) ?:
+			    write_former(rc, id);
+	link_remove_temporary(l);
+	return r;
 }
 
 static int apply_former(struct reception *rc)
@@ -396,11 +407,11 @@ static int receive(struct reception *rc)
 		return refuse_stream(rc, r);
 	if (check_begin(rc, &begin))
 		return 1;
-	r = rc->is_empty ? save_former(rc, &begin) : 0;
-	if (r < 0)
-		return link_explain(rc->rs.link, "", r);
 	if ((rc->start >= 0 || !rc->is_empty) && check_whole_stream(rc, &begin))
 		return 1;
+	r = rc->is_empty ? save_former(rc) : 0;
+	if (r < 0)
+		return link_explain(rc->rs.link, "", r);
 	r = restore_repeat(&rc->rs, attempt, rc);
 	if (r < 0)
 		return fail(rc, r);

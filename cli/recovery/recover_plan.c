@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "backup/lost_files.h"
-#include "cli/lib/units.h"
 #include "cluster/config/config_recover.h"
 #include "cluster/config/config_tier.h"
 #include "cluster/identity/recovery.h"
@@ -162,17 +161,10 @@ static void print_volumes(const struct recover_plan *plan)
 
 static void print_tiers(const struct config *c)
 {
-	char time[UNITS_LEN];
-
-	for (size_t i = 0; i < c->nr_tiers; i++) {
-		const struct config_tier *t = &c->tiers[i];
-
+	for (size_t i = 0; i < c->nr_tiers; i++)
 		printf("\nThe tier %s is read-only until you run cfs tier set %s --claim.\n"
-		       "If the old cluster ran on for longer than the grace time of %s, it may "
-		       "have deleted objects\n"
-		       "there. Afterwards, cfs fs lost-files names the files that lack a part.\n",
-		       t->name, t->name, units_time(config_tier_grace_s(t), time));
-	}
+		       "After the recovery, cfs fs lost-files checks its objects.\n",
+		       c->tiers[i].name, c->tiers[i].name);
 }
 
 /* ---- the whole plan ---- */

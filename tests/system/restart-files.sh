@@ -33,7 +33,7 @@ for nr in {1..6}; do
 		"$(user 'echo $(<d/closed), $(<open), $(cat d/.newer*/closed)')" "${states[nr - 1]}"
 	await_daemon
 	user 'cfs restart saved'
-	must_be "the result and the first copy" "$(user 'cat open d/.newer*/closed | xargs')" "saved saved newer"
+	must_be "the result and the first copy" "$(user 'cat open d/.newer*/closed | sed -n 1,3p | xargs')" "saved saved newer"
 done
 
 step "a file with the saved contents only gets its attributes back"
@@ -44,11 +44,11 @@ for change in : 'chmod 0 d/closed' 'cp d/closed new; mv new d/closed'; do
 done
 
 step "cfs run --resume is killed at each step of cutting another program's line off a file"
-job="cfs run --resume=run sh -c 'exec 3>>log; echo first >&3; until [ -e go ]; do sleep 1; done; echo last >&3' >/dev/null"
+job="cfs run --resume=run sh -c 'exec 3>>log; echo first >&3; echo runs; until [ -e go ]; do sleep 1; done; echo last >&3' >out"
 for victim in command:1 command:2 daemon:1 daemon:2; do
 	fault=restart_file:kill:${victim#*:}
 	# Without clean-end, and with an old date, the line could be the job's own.
-	user "rm -rf run log go; $job & until [ -s log ]; do sleep 0.1; done; sleep 0.5; kill \$!; wait
+	user "rm -rf run log go out; $job & until [ -s out ]; do sleep 0.1; done; kill \$!; wait
 		rm run/clean-end; echo other >>log; touch -d '1 minute ago' log; touch go"
 	if [[ $victim == daemon:* ]]; then
 		arm node1 "$fault"

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Joins the two sides of dirs.h. */
 #include "migrate/files/daemon/dirs.h"
+#include "migrate/files/daemon/epoll_files.h"
 #include "migrate/files/daemon/guest_home.h"
 #include "migrate/move/source_state.h"
 #include "migrate/move/written.h"
@@ -15,6 +16,18 @@ static void stopped(struct source *s)
 		written_save(s);
 }
 
+static void check_files(struct source *s, struct reasons *reasons)
+{
+	source_private_check(s, reasons);
+	epoll_files_check(s, reasons);
+}
+
+static void pack_files(struct source *s, struct reasons *reasons)
+{
+	epoll_files_drop(s, reasons);
+	source_private_pack(s, reasons);
+}
+
 const struct transfer dirs_transfer = {
 	.skips = SKIP_VMS,
 	.handlers = target_dirs_handlers,
@@ -24,8 +37,8 @@ const struct transfer dirs_transfer = {
 			  [SOURCE_STAGE_PREPARE] = source_dirs_prepare,
 			  [SOURCE_STAGE_PAUSE] = source_dirs_await_commit,
 			  [SOURCE_STAGE_STOPPED] = stopped },
-	.check_files = source_private_check,
-	.pack_files = source_private_pack,
+	.check_files = check_files,
+	.pack_files = pack_files,
 	.stays = source_dirs_thaw,
 	.source_release = source_dirs_release,
 	.unpack_files = target_dirs_unpack,

@@ -10,11 +10,13 @@
 #include <unistd.h>
 #include <utlist.h>
 
+#include "common/cleanup.h"
 #include "common/log.h"
 #include "common/unix.h"
 #include "migrate/guest/context.h"
 #include "migrate/door.h"
 #include "migrate/deputy/order.h"
+#include "migrate/process/sock_link.h"
 
 #define ASKING_MAX 64	/* at once, of one user; */
 #define ASKING_ALL 1024 /* of all */
@@ -23,26 +25,16 @@
 
 struct asking {
 	struct service *svc;
-	int fd;
 	uid_t uid;
-	uint64_t since;
-	uv_poll_t poll;	     /* until he says something */
+	struct sock_link link;
 	bool has_deputy;
 	struct asking *next;
 };
 
-static void closed(uv_handle_t *h)
-{
-	struct asking *a = h->data;
-
-	close(a->fd);
-	free(a);
-}
-
 static void finish(struct asking *a)
 {
 	LL_DELETE(a->svc->asking, a);
-	uv_close((uv_handle_t *)&a->poll, closed);
+	sock_link_close(&a->link, free);
 }
 
 static void deputy_goes_on(void *a, int status, int sig)
@@ -54,7 +46,7 @@ static void deputy_goes_on(void *a, int status, int sig)
 
 static void start_deputy(struct asking *a)
 {
-	const struct spawn_options o = { SPAWN_ARGS("cfs-deputy", a->svc->conf.state_dir), SPAWN_FDS(-1, -1, STDERR_FILENO, a->fd),
+	const struct spawn_options o = { SPAWN_ARGS("cfs-deputy", a->svc->conf.state_dir), SPAWN_FDS(-1, -1, STDERR_FILENO, a->link.fd),
 					 .exited = deputy_goes_on, .ctx = a };
 	int r = service_spawn(a->svc, o);
 
@@ -64,19 +56,26 @@ static void start_deputy(struct asking *a)
 	}
 }
 
-static void has_said(uv_poll_t *p, int status, int events)
+static void has_said(void *ctx, bool is_broken)
 {
-	struct asking *a = p->data;
+	struct asking *a = ctx;
 	char c;
 
-	(void)events;
-	if (status || recv(a->fd, &c, 1, MSG_PEEK | MSG_DONTWAIT) <= 0) {
+	if (is_broken || recv(a->link.fd, &c, 1, MSG_PEEK | MSG_DONTWAIT) <= 0) {
 		finish(a);
 		return;
 	}
 	a->has_deputy = true;
-	uv_poll_stop(p);
+	sock_link_stop_reading(&a->link);
 	start_deputy(a);
+}
+
+static void end_if_silent(void *ctx)
+{
+	struct asking *a = ctx;
+
+	if (!a->has_deputy)
+		finish(a);
 }
 
 static bool are_too_many(struct service *svc, uid_t uid)
@@ -95,24 +94,19 @@ static bool are_too_many(struct service *svc, uid_t uid)
 static void take(struct service *svc, int fd)
 {
 	struct run_answer later = { .error = -EAGAIN };
-	struct asking *a = calloc(1, sizeof(*a));
+	_cleanup_free_ struct asking *a = calloc(1, sizeof(*a));
 	struct ucred peer;
 	socklen_t len = sizeof(peer);
 
-	if (!a || getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) || are_too_many(svc, peer.uid) ||
-	    uv_poll_init(svc->loop, &a->poll, fd)) {
+	if (!a || getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) || are_too_many(svc, peer.uid)) {
 		send(fd, &later, sizeof(later), MSG_NOSIGNAL | MSG_DONTWAIT);
 		close(fd);
-		free(a);
-		return;
+	} else if (!sock_link_open(&a->link, svc->loop, fd, has_said, a)) {
+		a->svc = svc;
+		a->uid = peer.uid;
+		LL_PREPEND(svc->asking, a);
+		sock_link_set_timer(&TAKE_PTR(a)->link, SILENT_MS, end_if_silent);
 	}
-	a->svc = svc;
-	a->fd = fd;
-	a->uid = peer.uid;
-	a->since = uv_now(svc->loop);
-	a->poll.data = a;
-	LL_PREPEND(svc->asking, a);
-	uv_poll_start(&a->poll, UV_READABLE, has_said);
 }
 
 static void on_knock(uv_poll_t *door, int status, int events)
@@ -134,16 +128,8 @@ static void on_knock(uv_poll_t *door, int status, int events)
 
 void door_tick(struct service *svc)
 {
-	struct asking *a, *tmp;
-
 	if (svc->door_fd > 0 && !uv_is_active((uv_handle_t *)&svc->door))
 		uv_poll_start(&svc->door, UV_READABLE, on_knock);
-
-	LL_FOREACH_SAFE(svc->asking, a, tmp)
-	{
-		if (!a->has_deputy && uv_now(svc->loop) - a->since > SILENT_MS)
-			finish(a);
-	}
 }
 
 int door_open(struct service *svc)

@@ -17,13 +17,13 @@
 #include "common/array.h"
 #include "common/cleanup.h"
 #include "migrate/dump/criu_log.h"
+#include "migrate/process/sock_link.h"
 #include "migrate/rpc.pb-c.h"
 
 #define REASON_MAX 512
 
 struct criu {
-	uv_poll_t poll;
-	int sock;
+	struct sock_link link;
 	const struct criu_events *events;
 	void *ctx;
 	char log_path[4096];
@@ -33,11 +33,10 @@ struct criu {
 	struct criu_options late; /* for the next answer */
 };
 
-static void closed(uv_handle_t *h)
+static void closed(void *ctx)
 {
-	struct criu *c = h->data;
+	struct criu *c = ctx;
 
-	close(c->sock);
 	criu_options_release(&c->late);
 	free(c);
 }
@@ -49,7 +48,7 @@ static void finish(struct criu *c, int status, const char *msg)
 	if (c->over)
 		return;
 	c->over = true;
-	uv_poll_stop(&c->poll);
+	sock_link_stop_reading(&c->link);
 	if (status == 0) {
 		c->events->done(c->ctx, 0, "");
 		return;
@@ -71,7 +70,7 @@ static int send_req(struct criu *c, const CriuReq *req)
 		return -ENOMEM;
 	criu_req__pack(req, buf);
 	/* That it has ended is heard, and said, by readable(). */
-	if (send(c->sock, buf, len, MSG_NOSIGNAL) != (ssize_t)len)
+	if (send(c->link.fd, buf, len, MSG_NOSIGNAL) != (ssize_t)len)
 		return errno == EPIPE || errno == ECONNRESET ? 0 : -errno;
 	return 0;
 }
@@ -115,15 +114,14 @@ static void got_resp(struct criu *c, const CriuResp *resp)
 		finish(c, resp->success ? 0 : -EREMOTEIO, resp->cr_errmsg);
 }
 
-static void readable(uv_poll_t *h, int status, int events)
+static void readable(void *ctx, bool is_broken)
 {
-	struct criu *c = h->data;
+	struct criu *c = ctx;
 	uint8_t buf[16384];
 	CriuResp *resp;
 	ssize_t len;
 
-	(void)events;
-	len = status < 0 ? 0 : recv(c->sock, buf, sizeof(buf), MSG_DONTWAIT | MSG_TRUNC);
+	len = is_broken ? 0 : recv(c->link.fd, buf, sizeof(buf), MSG_DONTWAIT | MSG_TRUNC);
 	if (len < 0 && (errno == EAGAIN || errno == EINTR))
 		return;
 	if (len <= 0) {
@@ -141,20 +139,15 @@ static void readable(uv_poll_t *h, int status, int events)
 
 int criu_new(uv_loop_t *loop, int sock, const struct criu_events *events, void *ctx, struct criu **ret_criu)
 {
-	struct criu *c = calloc(1, sizeof(*c));
-	int r = c ? uv_poll_init(loop, &c->poll, sock) : -ENOMEM;
+	_cleanup_free_ struct criu *c = calloc(1, sizeof(*c));
+	_cleanup_close_ int own = sock;
+	int r = c ? sock_link_open(&c->link, loop, TAKE_FD(own), readable, c) : -ENOMEM;
 
-	if (r) {
-		free(c);
-		close(sock);
+	if (r)
 		return r;
-	}
-	c->sock = sock;
 	c->events = events;
 	c->ctx = ctx;
-	c->poll.data = c;
-	uv_poll_start(&c->poll, UV_READABLE, readable);
-	*ret_criu = c;
+	*ret_criu = TAKE_PTR(c);
 	return 0;
 }
 
@@ -164,8 +157,8 @@ void criu_free(struct criu *c)
 		return;
 	c->over = true;
 	/* Now, not when the loop comes round: whoever waits for our end to close must not wait for us. */
-	shutdown(c->sock, SHUT_RDWR);
-	uv_close((uv_handle_t *)&c->poll, closed);
+	shutdown(c->link.fd, SHUT_RDWR);
+	sock_link_close(&c->link, closed);
 }
 
 void criu_options_inherit(struct criu_options *o, const char *key, int fd)

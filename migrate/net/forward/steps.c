@@ -11,6 +11,7 @@
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/unix.h"
+#include "migrate/process/sock_link.h"
 
 #define SOCKET_FORMAT "%s/forward/%s" /* the run directory, the name */
 #define SOCKET_TYPE (SOCK_SEQPACKET | SOCK_NONBLOCK)
@@ -18,9 +19,7 @@
 enum { CALL_TIMEOUT_MS = 30000, SEND_TIMEOUT_S = 5 };
 
 struct call {
-	uv_poll_t poll;
-	uv_timer_t timer;
-	int sock, nr_handles;
+	struct sock_link link;
 	void (*done)(void *ctx, int status);
 	void *ctx;
 };
@@ -58,35 +57,26 @@ void steps_unlink(const char *run_dir, const char *name)
 	unlink(path);
 }
 
-static void handle_closed(uv_handle_t *h)
-{
-	struct call *c = h->data;
-
-	if (--c->nr_handles)
-		return;
-	close(c->sock);
-	free(c);
-}
-
 static void finish(struct call *c, int status)
 {
-	uv_close((uv_handle_t *)&c->poll, handle_closed);
-	uv_close((uv_handle_t *)&c->timer, handle_closed);
+	sock_link_close(&c->link, free);
 	c->done(c->ctx, status);
 }
 
-static void answered(uv_poll_t *poll, int status, int events)
+static void answered(void *ctx, bool is_broken)
 {
-	struct call *c = poll->data;
+	struct call *c = ctx;
+	int status;
 
-	(void)events;
-	finish(c,
-	       recv(c->sock, &status, sizeof(status), 0) == sizeof(status) ? status : -ECONNRESET);
+	(void)is_broken;
+	if (recv(c->link.fd, &status, sizeof(status), 0) != sizeof(status))
+		status = -ECONNRESET;
+	finish(c, status);
 }
 
-static void timed_out(uv_timer_t *timer)
+static void timed_out(void *call)
 {
-	finish(timer->data, -ETIMEDOUT);
+	finish(call, -ETIMEDOUT);
 }
 
 /* The step is in a file, because a list of sockets can be larger than a packet. */
@@ -116,15 +106,11 @@ int steps_call(uv_loop_t *loop, const char *run_dir, const char *name,
 	c = malloc(sizeof(*c));
 	if (!c)
 		return -ENOMEM;
-	*c = (struct call){ .nr_handles = 2, .done = done, .ctx = ctx };
-	c->poll.data = c->timer.data = c;
-	r = uv_poll_init(loop, &c->poll, sock);
-	if (r)
-		return r;
-	c->sock = TAKE_FD(sock);
-	uv_timer_init(loop, &c->timer);
-	uv_timer_start(&c->timer, timed_out, CALL_TIMEOUT_MS, 0);
-	return uv_poll_start(&TAKE_PTR(c)->poll, UV_READABLE, answered);
+	*c = (struct call){ .done = done, .ctx = ctx };
+	r = sock_link_open(&c->link, loop, TAKE_FD(sock), answered, c);
+	if (!r)
+		sock_link_set_timer(&TAKE_PTR(c)->link, CALL_TIMEOUT_MS, timed_out);
+	return r;
 }
 
 void steps_answer(int caller, int status)

@@ -16,9 +16,10 @@
 #include "common/proc.h"
 #include "common/text_file.h"
 #include "common/unix.h"
-#include "migrate/pids/daemon/pids_questions.h"
+#include "migrate/files/home_pids.h"
 #include "migrate/pids/keeper.h"
 #include "migrate/pids/proc_copy.h"
+#include "migrate/process/sock_link.h"
 #include "migrate/process/tell_user.h"
 #include "migrate/process/tree.h"
 #include "wire/errors.h"
@@ -37,11 +38,11 @@ struct waiter {
 struct pids_link {
 	struct pids_links *links;
 	pid_t job; /* its cfs-job */
-	int sock; /* -1: cfs-pids has ended */
-	int copies, listener; /* of proc_copy.h and home_pids.h; -1: none */
-	uv_poll_t poll, questions;
-	uv_timer_t retry;
-	unsigned users; /* the handles, and calls under way */
+	struct sock_link keeper; /* to cfs-pids */
+	struct sock_link listener; /* of home_pids.h */
+	bool is_open, is_listening;
+	int copies; /* of proc_copy.h; -1: none */
+	unsigned users; /* the sockets, and calls under way */
 	struct waiter *waiters;
 	const struct watch *watch; /* the call whose answer counts; NULL: none */
 	bool has_namespaces; /* cfs-job has made them its own */
@@ -59,30 +60,39 @@ struct pids_link {
 	struct pids_link *next;
 };
 
+struct pids_question {
+	struct sock_link link;
+	struct pids_links *links;
+	pid_t job;
+};
+
 struct watch {
 	struct pids_link *link;
 	uint32_t only;
 	struct pids_question *question; /* with `only` */
 };
 
-static void on_retry(uv_timer_t *timer);
+static void proceed(void *ctx);
 
-static void link_put(struct pids_link *l)
+static void link_put(void *ctx)
 {
+	struct pids_link *l = ctx;
+
 	if (--l->users == 0)
 		free(l);
 }
 
-static void handle_closed(uv_handle_t *handle)
+static void answer_question(struct pids_question *q, int32_t answer)
 {
-	link_put(handle->data);
+	send(q->link.fd, &answer, sizeof(answer), MSG_NOSIGNAL);
+	sock_link_close(&q->link, free);
 }
 
 static void report(struct pids_link *l)
 {
 	struct waiter *w;
 
-	while ((w = l->waiters) && (l->sock < 0 || (int32_t)(l->done_serial - w->serial) >= 0)) {
+	while ((w = l->waiters) && (!l->is_open || (int32_t)(l->done_serial - w->serial) >= 0)) {
 		LL_DELETE(l->waiters, w);
 		w->ready(w->ctx, l->error);
 		free(w);
@@ -91,7 +101,7 @@ static void report(struct pids_link *l)
 
 static void await_serial(struct pids_link *l, uint32_t serial, pids_link_ready ready, void *ctx)
 {
-	const bool is_done = l->sock < 0 || (int32_t)(l->done_serial - serial) >= 0;
+	const bool is_done = !l->is_open || (int32_t)(l->done_serial - serial) >= 0;
 	struct waiter *w = is_done ? NULL : malloc(sizeof(*w));
 
 	if (!w) {
@@ -127,13 +137,11 @@ static void link_close(struct pids_link *l)
 			  "end, and cannot signal them",
 			  l->job);
 	LL_DELETE(l->links->list, l);
-	uv_close((uv_handle_t *)&l->poll, handle_closed);
-	uv_close((uv_handle_t *)&l->retry, handle_closed);
-	close(TAKE_FD(l->sock));
-	if (l->listener >= 0) {
+	sock_link_close(&l->keeper, link_put);
+	l->is_open = false;
+	if (l->is_listening) {
 		unlinkat(l->copies, HOME_PIDS_SOCKET, 0);
-		uv_close((uv_handle_t *)&l->questions, handle_closed);
-		close(TAKE_FD(l->listener));
+		sock_link_close(&l->listener, link_put);
 	}
 	if (l->copies >= 0)
 		close(TAKE_FD(l->copies));
@@ -147,7 +155,7 @@ static bool tell(const struct pids_link *l, enum keeper_op op)
 		.op = op, .serial = l->serial, .parent = l->parent, .table = l->table
 	};
 
-	return send(l->sock, &packet, sizeof(packet), MSG_NOSIGNAL) >= 0;
+	return l->is_open && send(l->keeper.fd, &packet, sizeof(packet), MSG_NOSIGNAL) >= 0;
 }
 
 static void tell_table(struct pids_link *l)
@@ -172,8 +180,7 @@ static int set_table(struct pids_link *l, const struct pid_table *table,
 		l->proc = pids_searches_watch(&l->links->searches, l->job);
 	l->table = *table;
 	l->serial++;
-	if (l->sock >= 0)
-		tell_table(l);
+	tell_table(l);
 	return r;
 }
 
@@ -196,8 +203,8 @@ static void warn_of_search(void *ctx, dev_t proc, pid_t by)
 
 static void call_ended(struct pids_link *l, int status)
 {
-	if (l->sock >= 0)
-		uv_timer_start(&l->retry, on_retry, status ? RETRY_MS : 0, 0);
+	if (l->is_open)
+		sock_link_set_timer(&l->keeper, status ? RETRY_MS : 0, proceed);
 	link_put(l);
 }
 
@@ -214,7 +221,7 @@ static void update(struct pids_link *l, const struct pid_table *table,
 static void learnt(void *question, int error)
 {
 	(void)error;
-	pids_question_answer(question, 0);
+	answer_question(question, 0);
 }
 
 /* A watch that is under way has a table without the process, so its answer no longer counts. */
@@ -232,7 +239,7 @@ static void take_one(const struct watch *w, const struct pid_table *answer,
 	if (r > 0)
 		update(l, &table, copies);
 	if (r < 0)
-		pids_question_answer(w->question, r);
+		answer_question(w->question, r);
 	else
 		await_serial(l, l->serial, learnt, w->question);
 }
@@ -248,7 +255,7 @@ static void watch_answered(void *ctx, int status, const void *msg)
 	if (!status)
 		status = pid_table_unpack(rep->table.p, rep->table.len, &table);
 	if (w->only && status)
-		pids_question_answer(w->question, 0);
+		answer_question(w->question, 0);
 	else if (w->only)
 		take_one(w, &table, &rep->copies);
 	else if (w == l->watch && !status)
@@ -280,7 +287,7 @@ static bool watch(struct pids_link *l, const struct pid_table *table, uint32_t o
 
 static void finish_signal(struct pids_link *l)
 {
-	l->has_signal = l->sock >= 0 && !tell(l, KEEPER_SIGNAL);
+	l->has_signal = l->is_open && !tell(l, KEEPER_SIGNAL);
 }
 
 static void warn_of_missed_signal(struct pids_link *l)
@@ -326,8 +333,9 @@ static void send_signal(struct pids_link *l)
 		     signal_answered, l);
 }
 
-static void proceed(struct pids_link *l)
+static void proceed(void *ctx)
 {
+	struct pids_link *l = ctx;
 	const bool is_removed = config_node_was_removed(l->links->svc->config, l->table.home);
 
 	if (is_removed && l->table.nr) {
@@ -342,12 +350,7 @@ static void proceed(struct pids_link *l)
 	if (!is_removed && l->has_signal && !l->is_signalling)
 		send_signal(l);
 	if (!is_removed && l->is_restored && !l->watch && !watch(l, &l->table, 0, NULL))
-		uv_timer_start(&l->retry, on_retry, RETRY_MS, 0);
-}
-
-static void on_retry(uv_timer_t *timer)
-{
-	proceed(timer->data);
+		sock_link_set_timer(&l->keeper, RETRY_MS, proceed);
 }
 
 /* ---- pids that the job reads and writes ---- */
@@ -386,29 +389,35 @@ static bool ask_for(struct pids_link *l, uint32_t pid, struct pids_question *q)
 	return pid > 1 && watch(l, &one, pid, q);
 }
 
-static void on_question(void *links, pid_t job, const struct home_pids_question *text,
-			struct pids_question *q)
+static void on_question(void *ctx, bool is_broken)
 {
-	struct pids_link *l = link_of(links, job);
+	struct pids_question *q = ctx;
+	struct pids_link *l = link_of(q->links, q->job);
+	struct home_pids_question text;
 
-	if (!l || !l->is_restored)
-		pids_question_answer(q, 0);
-	else if (is_in_job(l, text->pid))
-		pids_question_answer(q, text->event == HOME_PIDS_PUBLISHES &&
-							!is_known_at_home(l, text->pid) ?
-						-ESRCH :
-						0);
-	else if (text->event != HOME_PIDS_LEARNS || !ask_for(l, text->pid, q))
-		pids_question_answer(q, 0);
+	sock_link_stop_reading(&q->link);
+	if (is_broken || recv(q->link.fd, &text, sizeof(text), 0) != sizeof(text) || !l ||
+	    !l->is_restored)
+		answer_question(q, 0);
+	else if (is_in_job(l, text.pid))
+		answer_question(q, text.event == HOME_PIDS_PUBLISHES &&
+						   !is_known_at_home(l, text.pid) ?
+					   -ESRCH :
+					   0);
+	else if (text.event != HOME_PIDS_LEARNS || !ask_for(l, text.pid, q))
+		answer_question(q, 0);
 }
 
-static void on_connection(uv_poll_t *poll, int status, int events)
+static void on_connection(void *ctx, bool is_broken)
 {
-	struct pids_link *l = poll->data;
+	struct pids_link *l = ctx;
+	struct pids_question *q = is_broken ? NULL : malloc(sizeof(*q));
 
-	(void)status;
-	(void)events;
-	pids_question_accept(l->links->svc->loop, l->listener, l->job, on_question, l->links);
+	if (!q)
+		return;
+	*q = (struct pids_question){ .links = l->links, .job = l->job };
+	if (sock_link_accept(&q->link, &l->listener, on_question, q))
+		free(q);
 }
 
 /* Takes COPIES. */
@@ -416,18 +425,14 @@ static void take_copies(struct pids_link *l, int copies)
 {
 	const int listener = unix_listen(SOCK_SEQPACKET | SOCK_NONBLOCK, 0600, 16,
 					 "/proc/self/fd/%d/" HOME_PIDS_SOCKET, copies);
+	const int r = sock_link_open(&l->listener, l->links->svc->loop, listener, on_connection, l);
 
 	l->copies = copies;
-	if (listener < 0) {
+	l->is_listening = !r;
+	l->users += l->is_listening;
+	if (r)
 		log_warn("migrate", "cannot listen for the pid files of cfs-job %d: %s", l->job,
-			 strerror(-listener));
-		return;
-	}
-	l->listener = listener;
-	l->users++;
-	uv_poll_init(l->links->svc->loop, &l->questions, listener);
-	l->questions.data = l;
-	uv_poll_start(&l->questions, UV_READABLE, on_connection);
+			 strerror(-r));
 }
 
 /* ---- cfs-pids ---- */
@@ -444,15 +449,14 @@ static void take_table(struct pids_link *l, const struct keeper_packet *packet)
 	report(l);
 }
 
-static void on_readable(uv_poll_t *poll, int status, int events)
+static void on_readable(void *ctx, bool is_broken)
 {
-	struct pids_link *l = poll->data;
+	struct pids_link *l = ctx;
 	struct keeper_packet packet;
 	_cleanup_close_ int copies = -1;
-	const ssize_t n = status ? 0 :
-				   unix_recv_fds(l->sock, &packet, sizeof(packet), 0, &copies, 1);
+	const ssize_t n =
+		is_broken ? 0 : unix_recv_fds(l->keeper.fd, &packet, sizeof(packet), 0, &copies, 1);
 
-	(void)events;
 	if (n == -EAGAIN)
 		return;
 	if (n != sizeof(packet) || packet.table.nr > PID_TABLE_MAX) {
@@ -474,24 +478,20 @@ static int link_connect(struct pids_links *links, pid_t job, struct pids_link **
 {
 	_cleanup_close_ int sock = unix_connect(SOCK_SEQPACKET | SOCK_NONBLOCK, "%s",
 						PATH_OF(links->svc, job));
-	struct pids_link *l;
+	_cleanup_free_ struct pids_link *l = calloc(1, sizeof(*l));
+	const int r = l ? sock_link_open(&l->keeper, links->svc->loop, TAKE_FD(sock), on_readable,
+					 l) :
+			  -ENOMEM;
 
-	if (sock < 0)
-		return sock;
-	l = calloc(1, sizeof(*l));
-	if (!l)
-		return -ENOMEM;
+	if (r)
+		return r;
 	l->links = links;
 	l->job = job;
-	l->sock = TAKE_FD(sock);
-	l->copies = l->listener = -1;
-	l->users = 2;
-	uv_timer_init(links->svc->loop, &l->retry);
-	uv_poll_init(links->svc->loop, &l->poll, l->sock);
-	l->poll.data = l->retry.data = l;
-	uv_poll_start(&l->poll, UV_READABLE, on_readable);
+	l->is_open = true;
+	l->copies = -1;
+	l->users = 1;
 	LL_PREPEND(links->list, l);
-	*ret_link = l;
+	*ret_link = TAKE_PTR(l);
 	return 0;
 }
 
@@ -544,8 +544,7 @@ static void job_answered(void *ctx, int status, const struct job_packet *rep, in
 	(void)rep;
 	(void)fd;
 	l->has_namespaces = !status;
-	if (l->sock >= 0)
-		tell_table(l);
+	tell_table(l);
 	link_put(l);
 }
 

@@ -17,23 +17,15 @@
 #include "common/unix.h"
 #include "migrate/files/homefs/proxy_request.h"
 #include "migrate/guest/guest.h"
+#include "migrate/process/sock_link.h"
 #include "migrate/unix/daemon/unix_router.h"
 
 #define PROXY_DIR "proxies"
 
 struct asker {
 	struct service *svc;
-	int sock;
-	uv_poll_t poll;
+	struct sock_link link;
 };
-
-static void closed(uv_handle_t *poll)
-{
-	struct asker *a = poll->data;
-
-	close(a->sock);
-	free(a);
-}
 
 static void answer(void *ctx, int status, struct wire_blob name)
 {
@@ -43,8 +35,8 @@ static void answer(void *ctx, int status, struct wire_blob name)
 	if (!status)
 		snprintf(reply.path, sizeof(reply.path), "%s/" PROXY_DIR "/%.*s",
 			 a->svc->conf.run_dir, (int)name.len, (const char *)name.p);
-	send(a->sock, &reply, sizeof(reply), MSG_NOSIGNAL);
-	uv_close((uv_handle_t *)&a->poll, closed);
+	send(a->link.fd, &reply, sizeof(reply), MSG_NOSIGNAL);
+	sock_link_close(&a->link, free);
 }
 
 /*
@@ -101,56 +93,44 @@ static int pass_on(struct asker *a, const struct proxy_request *request)
 		       unix_end_call(end, &head, (int[]){ dir, file }, 2, answer, a);
 }
 
-static void asked(uv_poll_t *poll, int status, int events)
+static void asked(void *ctx, bool is_broken)
 {
-	struct asker *a = poll->data;
+	struct asker *a = ctx;
 	struct proxy_request request;
 	int r = -EBADMSG;
 
-	(void)events;
-	uv_poll_stop(poll);
-	if (!status && recv(a->sock, &request, sizeof(request), 0) == sizeof(request) &&
+	sock_link_stop_reading(&a->link);
+	if (!is_broken && recv(a->link.fd, &request, sizeof(request), 0) == sizeof(request) &&
 	    memchr(request.path, 0, sizeof(request.path)))
 		r = pass_on(a, &request);
 	if (r)
 		answer(a, r, (struct wire_blob){ 0 });
 }
 
-static void knocked(uv_poll_t *poll, int status, int events)
+static void knocked(void *ctx, bool is_broken)
 {
-	const struct asker *listener = poll->data;
-	_cleanup_close_ int sock = accept4(listener->sock, NULL, NULL,
-					   SOCK_CLOEXEC | SOCK_NONBLOCK);
-	struct asker *a = sock < 0 ? NULL : malloc(sizeof(*a));
+	const struct asker *listener = ctx;
+	struct asker *a = is_broken ? NULL : malloc(sizeof(*a));
 
-	(void)status;
-	(void)events;
-	if (!a || uv_poll_init(poll->loop, &a->poll, sock)) {
+	if (a && !sock_link_accept(&a->link, &listener->link, asked, a))
+		a->svc = listener->svc;
+	else
 		free(a);
-		return;
-	}
-	a->svc = listener->svc;
-	a->sock = TAKE_FD(sock);
-	a->poll.data = a;
-	uv_poll_start(&a->poll, UV_READABLE, asked);
 }
 
 void unix_proxies_start(struct service *svc)
 {
 	static struct asker listener;
 	const char *dir = PATH_JOIN(svc->conf.run_dir, PROXY_DIR);
-	int r;
+	int sock, r;
 
 	mkdir(dir, 0711);
 	listener.svc = svc;
-	listener.poll.data = &listener;
-	listener.sock = chmod(dir, 0711) ?
-				-errno :
-				unix_listen(SOCK_SEQPACKET | SOCK_NONBLOCK, 0600, SOMAXCONN,
-					    "%s/" PROXY_SOCKET, svc->conf.run_dir);
-	r = listener.sock < 0 ? listener.sock :
-				uv_poll_init(svc->loop, &listener.poll, listener.sock);
-	if (r || (r = uv_poll_start(&listener.poll, UV_READABLE, knocked)))
+	sock = chmod(dir, 0711) ? -errno :
+				  unix_listen(SOCK_SEQPACKET | SOCK_NONBLOCK, 0600, SOMAXCONN,
+					      "%s/" PROXY_SOCKET, svc->conf.run_dir);
+	r = sock_link_open(&listener.link, svc->loop, sock, knocked, &listener);
+	if (r)
 		log_warn("migrate",
 			 "moved jobs cannot connect to the Unix sockets of their home: %s",
 			 strerror(-r));

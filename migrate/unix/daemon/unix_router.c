@@ -16,6 +16,7 @@
 #include "common/log.h"
 #include "common/unix.h"
 #include "migrate/guest/guest.h"
+#include "migrate/process/sock_link.h"
 
 enum {
 	REQUEST_MS = 30000,
@@ -29,10 +30,7 @@ enum recipient { TO_JOB_END, TO_HOME_END, TO_NEW_HOME_END };
 struct unix_end {
 	struct service *svc;
 	struct unix_end_name name;
-	int sock;
-	uv_poll_t poll;
-	uv_timer_t timeout;
-	unsigned handles;
+	struct sock_link link;
 	struct relay_control request;
 	unix_end_done done; /* NULL: no request is under way */
 	void *ctx;
@@ -60,7 +58,7 @@ static void send_to_end(const struct unix_end *end, struct relay_control head,
 {
 	struct iovec iov[] = { { &head, sizeof(head) }, { (void *)(uintptr_t)data.p, data.len } };
 
-	sendmsg(end->sock, &(struct msghdr){ .msg_iov = iov, .msg_iovlen = 2 }, MSG_NOSIGNAL);
+	sendmsg(end->link.fd, &(struct msghdr){ .msg_iov = iov, .msg_iovlen = 2 }, MSG_NOSIGNAL);
 }
 
 /* ---- packets ---- */
@@ -190,19 +188,8 @@ static void answer(struct unix_end *end, int status, struct wire_blob data)
 {
 	unix_end_done done = TAKE_PTR(end->done);
 
-	uv_timer_stop(&end->timeout);
 	if (done)
 		done(end->ctx, status, data);
-}
-
-static void handle_closed(uv_handle_t *handle)
-{
-	struct unix_end *end = handle->data;
-
-	if (--end->handles)
-		return;
-	close(end->sock);
-	free(end);
 }
 
 static void end_exited(struct unix_end *end)
@@ -212,25 +199,22 @@ static void end_exited(struct unix_end *end)
 	unlink(path_of(end->svc, &end->name, path));
 	LL_DELETE(end->svc->unix_ends, end);
 	answer(end, -ECONNRESET, (struct wire_blob){ 0 });
-	uv_close((uv_handle_t *)&end->poll, handle_closed);
-	uv_close((uv_handle_t *)&end->timeout, handle_closed);
+	sock_link_close(&end->link, free);
 }
 
-static void readable(uv_poll_t *poll, int status, int events)
+static void readable(void *ctx, bool is_broken)
 {
 	static struct {
 		struct relay_control head;
 		uint8_t data[RELAY_DATA_MAX];
 	} in;
-	struct unix_end *end = poll->data;
+	struct unix_end *end = ctx;
 
-	(void)events;
-	/* After an error, libuv does not call again. Then the end has exited, and all is read. */
-	for (int i = 0; i < PACKETS_AT_ONCE || status; i++) {
-		ssize_t n = recv(end->sock, &in, sizeof(in), 0);
+	for (int i = 0; i < PACKETS_AT_ONCE || is_broken; i++) {
+		ssize_t n = recv(end->link.fd, &in, sizeof(in), 0);
 		struct wire_blob data = { in.data, (uint32_t)(n - (ssize_t)sizeof(in.head)) };
 
-		if (n < 0 && errno == EAGAIN && !status)
+		if (n < 0 && errno == EAGAIN && !is_broken)
 			return;
 		if (n < 0 && errno == ECONNRESET)
 			continue;
@@ -261,16 +245,11 @@ static int connect_end(struct service *svc, const struct unix_end_name *name,
 	if (sock < 0 || !end)
 		return sock < 0 ? sock : -ENOMEM;
 	setsockopt(sock, SOL_SOCKET, SO_SNDBUFFORCE, &size, sizeof(size));
-	r = uv_poll_init(svc->loop, &end->poll, sock);
+	r = sock_link_open(&end->link, svc->loop, TAKE_FD(sock), readable, end);
 	if (r)
 		return r;
-	uv_timer_init(svc->loop, &end->timeout);
 	end->svc = svc;
 	end->name = *name;
-	end->sock = TAKE_FD(sock);
-	end->handles = 2;
-	end->poll.data = end->timeout.data = end;
-	uv_poll_start(&end->poll, UV_READABLE, readable);
 	LL_PREPEND(svc->unix_ends, end);
 	*ret_end = TAKE_PTR(end);
 	return 0;
@@ -317,23 +296,24 @@ const struct unix_end_name *unix_end_name(const struct unix_end *end)
 	return &end->name;
 }
 
-static void timed_out(uv_timer_t *timer)
+/* Does nothing if the request has been answered. */
+static void timed_out(void *end)
 {
-	answer(timer->data, -ETIMEDOUT, (struct wire_blob){ 0 });
+	answer(end, -ETIMEDOUT, (struct wire_blob){ 0 });
 }
 
 int unix_end_call(struct unix_end *end, const struct relay_control *request, const int *fds,
 		  size_t nr_fds, unix_end_done done, void *ctx)
 {
 	int r = end->done ? -EBUSY :
-			    unix_send_fds(end->sock, request, sizeof(*request), fds, nr_fds);
+			    unix_send_fds(end->link.fd, request, sizeof(*request), fds, nr_fds);
 
 	if (r)
 		return r == -EPIPE ? -ECONNRESET : r;
 	end->request = *request;
 	end->done = done;
 	end->ctx = ctx;
-	uv_timer_start(&end->timeout, timed_out, REQUEST_MS, 0);
+	sock_link_set_timer(&end->link, REQUEST_MS, timed_out);
 	return 0;
 }
 

@@ -110,9 +110,8 @@ static void add(struct service *svc, json_t *list, const struct location *at,
 static void add_job(json_t *list, struct guest *g)
 {
 	struct proc_status st;
-	struct tree tree;
+	_cleanup_tree_ struct tree tree = { 0 };
 
-	tree_init(&tree);
 	tree_read(&tree, g->job.root);
 	for (size_t i = 1; i < tree.nr; i++) {
 		const pid_t pid = tree.procs[i].pid;
@@ -122,7 +121,6 @@ static void add_job(json_t *list, struct guest *g)
 		    is_workload(pid))
 			add(g->svc, list, &(struct location){ pid, g }, &st, "job");
 	}
-	tree_release(&tree);
 }
 
 static int add_ordinary_processes(struct service *svc, json_t *list)

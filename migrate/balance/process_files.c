@@ -184,19 +184,17 @@ static void write_file(struct service *svc, struct rpc_req *rq,
 		       const struct msg_balance_file_req *req, pid_t pid, const struct guest *g)
 {
 	struct change *c = malloc(sizeof(*c));
-	struct tree t;
+	_cleanup_tree_ struct tree t = { 0 };
 
 	if (!c) {
 		file_reply_status(rq, -ENOMEM, "");
 		return;
 	}
 	*c = (struct change){ .rq = rq, .req = req, .pending = 1 };
-	tree_init(&t);
 	c->error = change_tree(svc, c, pid, &t);
 	/* Any program can be named cfs-stub. A real one has no stubs below it. */
 	if (!c->error && !tree_is_stub(pid))
 		pass_on(svc, c, g, &t);
-	tree_release(&t);
 	unpend(c);
 }
 

@@ -164,17 +164,14 @@ static void add_to_parent(struct survey *s, pid_t pid)
 
 int survey_tree(struct survey *s, pid_t root)
 {
-	struct tree t;
-	int r;
+	_cleanup_tree_ struct tree t = { 0 };
+	int r = tree_read(&t, root);
 
-	tree_init(&t);
-	r = tree_read(&t, root);
 	for (size_t i = 0; i < t.nr && !r; i++)
 		r = add_process(s, &t.procs[i]);
 	/* A tree lists each parent before its children. */
 	for (size_t i = t.nr; i > 1 && !r; i--)
 		add_to_parent(s, t.procs[i - 1].pid);
-	tree_release(&t);
 	return r;
 }
 
@@ -196,9 +193,8 @@ static bool runs_listed_program(pid_t pid, const char *programs)
 
 static void opt_in(pid_t root)
 {
-	struct tree t;
+	_cleanup_tree_ struct tree t = { 0 };
 
-	tree_init(&t);
 	tree_read(&t, root);
 	for (size_t i = 0; i < t.nr; i++) {
 		struct mobility m = mobility_of(t.procs[i].pid);
@@ -208,7 +204,6 @@ static void opt_in(pid_t root)
 		m.balance = MOBILITY_BALANCED;
 		mobility_set(t.procs[i].pid, m);
 	}
-	tree_release(&t);
 }
 
 static int visit(void *ctx, pid_t pid)

@@ -75,12 +75,11 @@ void caller_release(struct caller *c)
 int caller_resolve_pid(const struct caller *c, const struct node_identity *node, uint32_t *pid)
 {
 	const struct tree_proc *found = NULL;
-	struct tree tree;
+	_cleanup_tree_ struct tree tree = { 0 };
 	int r;
 
 	if (!c->job || cpid_is_cluster(node->pid_bits, *pid))
 		return 0;
-	tree_init(&tree);
 	r = tree_read(&tree, c->job->root);
 	/* The first one is cfs-job. */
 	for (size_t i = 1; !r && !found && i < tree.nr; i++)
@@ -91,7 +90,6 @@ int caller_resolve_pid(const struct caller *c, const struct node_identity *node,
 		*pid = job_cpid(c->job, node->pid_bits, node->id, *pid, (uint32_t)found->pid);
 	else if (!r)
 		r = -ESRCH;
-	tree_release(&tree);
 	return r;
 }
 

@@ -81,16 +81,13 @@ static int place_stub(struct deputy *d, const struct moved *m)
 {
 	struct inject_conf conf = { .program = m->stub, .variable = STUB_VARIABLE, .cgroup = m->cgroup };
 	struct injected in;
-	struct tree tree;
+	_cleanup_tree_ struct tree tree = { 0 };
 	int r;
 
 	wait_for_others(d, m);
-	tree_init(&tree);
 	r = tree_read(&tree, d->root);
-	if (r == -ESRCH || (!r && (tree.procs[0].start != m->start || runs(d->root, m->stub)))) {
-		tree_release(&tree);
+	if (r == -ESRCH || (!r && (tree.procs[0].start != m->start || runs(d->root, m->stub))))
 		return 0;
-	}
 	memcpy(conf.take, m->pipes, sizeof(conf.take));
 	conf.trace_options = DEPUTY_TRACE_OPTIONS;
 	if (!r)
@@ -103,7 +100,6 @@ static int place_stub(struct deputy *d, const struct moved *m)
 	if (!r)
 		r = inject(&tree, &conf, &in);
 	alarm(0);
-	tree_release(&tree);
 	if (r)
 		return r;
 	d->traces = true;

@@ -248,16 +248,14 @@ static bool may_have(const struct guest *g, uint32_t cpid)
 
 static pid_t find_in_guest(struct guest *g, uint32_t cpid)
 {
-	struct tree t;
+	_cleanup_tree_ struct tree t = { 0 };
 	pid_t found = 0;
 
-	tree_init(&t);
 	if (tree_read(&t, g->job.root) == 0)
 		for (size_t i = 1; i < t.nr && !found; i++)
 			if (!job_is_parent(&g->job, (uint32_t)t.procs[i].nspid) &&
 			    job_cpid(&g->job, g->svc->conf.pid_bits, g->svc->conf.node_id, (uint32_t)t.procs[i].nspid, (uint32_t)t.procs[i].pid) == cpid)
 				found = t.procs[i].pid;
-	tree_release(&t);
 	/* A member that has left the job has the same cluster pid as its stub. */
 	return found && tree_is_stub(found) ? 0 : found;
 }
@@ -280,15 +278,13 @@ pid_t guest_find_cpid(struct service *svc, uint32_t cpid, struct guest **ret_gue
 
 pid_t guest_first_process(const struct guest *g)
 {
-	struct tree tree;
+	_cleanup_tree_ struct tree tree = { 0 };
 	pid_t pid = 0;
 
-	tree_init(&tree);
 	if (tree_read(&tree, g->job.root) == 0)
 		for (size_t i = 1; i < tree.nr && !pid; i++)
 			if (tree.procs[i].nspid == g->root)
 				pid = tree.procs[i].pid;
-	tree_release(&tree);
 	return pid;
 }
 

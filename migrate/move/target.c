@@ -191,13 +191,11 @@ static void promised(void *ctx, int status, const struct job_packet *rep, int fd
 
 static void rearm_timers(const struct guest *g)
 {
-	struct tree tree;
+	_cleanup_tree_ struct tree tree = { 0 };
 
-	tree_init(&tree);
 	if (tree_read(&tree, g->job.root) == 0)
 		for (size_t i = 1; i < tree.nr; i++)
 			timers_rearm(tree.procs[i].pid);
-	tree_release(&tree);
 }
 
 static void links_back(void *ctx, int status, const struct job_packet *rep, int fd)

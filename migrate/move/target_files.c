@@ -429,11 +429,9 @@ static int check_copy(const struct target *t)
 	struct target_files *f = t->files;
 	struct wire_blob uses = { f->uses, f->uses_len };
 	uint64_t devpts = held_devpts(f->job);
-	struct tree tree;
-	int r;
+	_cleanup_tree_ struct tree tree = { 0 };
+	int r = tree_read(&tree, f->job);
 
-	tree_init(&tree);
-	r = tree_read(&tree, f->job);
 	plan_devs_read(f->job, f->cfs_type, &f->cfs);
 	for (size_t i = 1; i < tree.nr && !r; i++) {
 		struct copy c = { .t = t, .f = f, .nspid = (uint32_t)tree.procs[i].nspid, .devpts = devpts };
@@ -444,7 +442,6 @@ static int check_copy(const struct target *t)
 			continue;
 		r = held_all(pid, check, &c);
 	}
-	tree_release(&tree);
 	return r;
 }
 

@@ -121,16 +121,14 @@ static int by_inode(const void *a, const void *b)
 
 static int list(struct inet_sockets *sockets, pid_t root, bool with_port)
 {
-	struct tree tree;
+	_cleanup_tree_ struct tree tree = { 0 };
 	size_t nr = 0;
 	int r;
 
 	inet_sockets_release(sockets);
-	tree_init(&tree);
 	r = tree_read(&tree, root);
 	for (size_t i = 0; !r && i < tree.nr; i++)
 		r = add_process(sockets, &tree.procs[i], with_port);
-	tree_release(&tree);
 	if (sockets->nr)
 		qsort(sockets->v, sockets->nr, sizeof(*sockets->v), by_inode);
 	for (size_t i = 0; i < sockets->nr; i++)

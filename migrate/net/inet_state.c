@@ -208,18 +208,15 @@ static int each_copy(const struct wire_blob *state, struct copy *c,
 {
 	struct wire_reader r = wire_reader_of(state);
 	struct record rec;
-	struct tree tree;
-	int first;
+	_cleanup_tree_ struct tree tree = { 0 };
+	int first = tree_read(&tree, c->job);
 
-	tree_init(&tree);
-	first = tree_read(&tree, c->job);
 	while (r.p < r.end && !get_record(&r, &rec)) {
 		_cleanup_close_ int fd = open_copy(&tree, &rec);
 		int status = fd < 0 ? fd : fn(c, &rec, fd);
 
 		first = first ? first : status;
 	}
-	tree_release(&tree);
 	return first || r.p == r.end ? first : -EBADMSG;
 }
 

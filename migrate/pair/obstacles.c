@@ -90,15 +90,13 @@ static int check_lock(void *devs, const struct held *h)
 bool pair_holds_lock(const struct pair_subject *subject)
 {
 	struct plan_devs devs;
-	struct tree tree;
+	_cleanup_tree_ struct tree tree = { 0 };
 	int r;
 
-	tree_init(&tree);
 	plan_devs_read(subject->root, subject->cfs_type, &devs);
 	r = tree_read(&tree, subject->root);
 	for (size_t i = 0; i < tree.nr && !r; i++)
 		r = held_fds(tree.procs[i].pid, check_lock, &devs);
-	tree_release(&tree);
 	return r == -EDEADLK;
 }
 
@@ -154,16 +152,14 @@ static int check_processes(const struct pair_subject *subject, const struct tree
 
 int pair_find_obstacle(const struct pair_subject *subject, char ret_reason[REASON_MAX])
 {
-	struct tree tree;
+	_cleanup_tree_ struct tree tree = { 0 };
 	int r;
 
 	*ret_reason = 0;
-	tree_init(&tree);
 	r = tree_read(&tree, subject->root);
 	r = r ?: check_processes(subject, &tree, ret_reason);
 	r = r ?: check_sockets(subject, ret_reason);
 	r = r ?: check_files(subject, &tree, ret_reason);
-	tree_release(&tree);
 	if (r && !*ret_reason)
 		snprintf(ret_reason, REASON_MAX, "cannot inspect the job: %s", strerror(-r));
 	return r;

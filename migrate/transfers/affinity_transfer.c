@@ -165,17 +165,15 @@ static int bind_thread(struct threads *all, pid_t pid, pid_t tid)
 
 static int bind_all(const struct guest *g, struct threads *all)
 {
-	struct tree tree;
+	_cleanup_tree_ struct tree tree = { 0 };
 	int r = find_available(g, &all->node);
 
 	if (r)
 		return r;
 	affinities_fit(&all->bound, &all->node);
-	tree_init(&tree);
 	r = tree_read(&tree, g->job.root);
 	if (!r)
 		r = each_thread(&tree, bind_thread, all);
-	tree_release(&tree);
 	return r || g->layers < 0 ? r : store(g->layers, &all->bound);
 }
 

@@ -215,13 +215,11 @@ static void save(struct source *s)
 static void remove_attached(pid_t root)
 {
 	_cleanup_free_ struct segments *all = malloc(sizeof(*all));
-	struct tree tree;
+	_cleanup_tree_ struct tree tree = { 0 };
 
-	tree_init(&tree);
 	if (all && !tree_read(&tree, root) && !segments_of(&tree, all))
 		for (size_t i = 0; i < all->nr; i++)
 			segment_remove(root, &all->v[i]);
-	tree_release(&tree);
 }
 
 static void committed(struct source *s)

@@ -148,9 +148,8 @@ static void freeze_between_transactions(uv_work_t *work)
 	const struct source_dirs *dirs = source_dirs_of(s);
 	uint64_t end = uv_hrtime() + COMMIT_WAIT_NS;
 	struct plan_devs devs;
-	struct tree tree;
+	_cleanup_tree_ struct tree tree = { 0 };
 
-	tree_init(&tree);
 	plan_devs_of_tree(&s->tree, s->svc->conf.cfs_type, false, &devs);
 	/* After the deadline, the plan's second look refuses the move. */
 	for (unsigned i = 0; freeze(s->rec.cgroup, end) && !tree_read(&tree, s->p.root); i++) {
@@ -163,7 +162,6 @@ static void freeze_between_transactions(uv_work_t *work)
 		cgroup_freeze(s->rec.cgroup, false);
 		usleep((useconds_t)(uv_hrtime() % max_us));
 	}
-	tree_release(&tree);
 }
 
 void source_dirs_thaw(struct source *s)

@@ -245,16 +245,14 @@ static int add_log(void *ctx, const struct held *h)
 /* A pidfd of FIRST; -1: it has ended. */
 static int find_logs(struct logs *l, pid_t job, pid_t first)
 {
-	struct tree t;
+	_cleanup_tree_ struct tree t = { 0 };
 	int pidfd = -1;
 
-	tree_init(&t);
 	for (size_t i = 1, nr = tree_read(&t, job) ? 0 : t.nr; i < nr; i++) {
 		held_fds(t.procs[i].pid, add_log, l);
 		if (t.procs[i].nspid == first && pidfd < 0)
 			pidfd = unix_pidfd_open(t.procs[i].pid);
 	}
-	tree_release(&t);
 	return pidfd;
 }
 

@@ -68,15 +68,13 @@ static void fail_source(struct source *s, int status, struct wire_blob reason)
 static void list_descriptors(uv_work_t *work)
 {
 	struct leaving *l = leaving_of(work->data);
-	struct tree tree;
+	_cleanup_tree_ struct tree tree = { 0 };
 
 	free(l->list.v);
 	l->list = (struct relayed_fds){ 0 };
-	tree_init(&tree);
 	l->error = tree_read(&tree, l->root);
 	if (!l->error)
 		l->error = plan_relay_list(&tree, &l->list);
-	tree_release(&tree);
 }
 
 static void refuse_if_unable(struct source *s, const struct relayed_fd *f)

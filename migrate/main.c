@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 #include "cluster/client/confwatch.h"
-#include "cluster/client/doors.h"
+#include "cluster/client/node_client.h"
 #include "cluster/identity/state_dir.h"
 #include "common/log.h"
 #include "migrate/dump/criu_version.h"
@@ -27,16 +27,14 @@
 #include "migrate/holds.h"
 #include "migrate/service.h"
 #include "wire/rpc/rpc.h"
-#include "wire/tls/tls.h"
 
 #define NICE (-10)
 
 struct daemon {
 	bool is_boot;
 	uv_loop_t loop;
-	const char *state_dir, *run_dir, *cfs_type;
-	struct node_identity id;
-	struct rpc *rpc;
+	const char *run_dir, *cfs_type;
+	struct node_client node;
 	struct service *svc;
 	char programs[4096];
 	struct confwatch *watch;
@@ -55,12 +53,12 @@ static void on_config(void *ctx)
 
 static int watch_config(struct daemon *d)
 {
-	struct confwatch_conf conf = { .loop = &d->loop, .rpc = d->rpc, .own_node = d->id.id, .own_only = true,
-				       .state_dir = d->state_dir, .changed = on_config, .ctx = d };
+	struct confwatch_conf conf = { .loop = &d->loop, .rpc = d->node.rpc, .own_node = d->node.id.id, .own_only = true,
+				       .state_dir = d->node.state_dir, .changed = on_config, .ctx = d };
 	_cleanup_config_ const struct config *c = NULL;
 
 	/* Even if the file is damaged this has our own key, by which cfsd is recognised. */
-	config_recall(d->state_dir, &d->id, &c);
+	config_recall(d->node.state_dir, &d->node.id, &c);
 	return c ? confwatch_new(&conf, c, &d->watch) : -ENOMEM;
 }
 
@@ -80,40 +78,32 @@ static int find_programs(struct daemon *d)
 
 static int start_rpc(struct daemon *d)
 {
-	struct tls_identity *tls;
-	struct rpc_self self;
-	char dir[4096];
-	int r;
+	int r = node_client_load(&d->node);
 
-	snprintf(dir, sizeof(dir), "%s/tls", d->state_dir);
-	r = tls_identity_load(dir, &tls);
 	if (r) {
-		log_error("migrate", "cannot load the keys in %s: %s", dir, strerror(-r));
+		log_error("migrate", "cannot load the keys in %s/tls: %s", d->node.state_dir, strerror(-r));
 		return r;
 	}
-	self = (struct rpc_self){ .cluster_id = d->id.cluster_id, .node_id = d->id.id, .role = RPC_ROLE_NODE, .node_name = d->id.name,
-				  .host = d->id.host, .other_hosts = d->id.other_hosts };
-	r = rpc_new(&d->loop, &self, tls, &d->rpc);
+	d->node.self.role = RPC_ROLE_NODE;
+	r = node_client_open(&d->node, &d->loop);
 	if (!r)
-		r = rpc_inherit_rdma(d->rpc);
+		r = rpc_inherit_rdma(d->node.rpc);
 	if (!r)
-		doors_guard(d->rpc, NULL);
-	if (!r)
-		r = rpc_listen(d->rpc, d->id.host, (uint16_t)(d->id.port + PORT_MIGRATE), NULL);
+		r = rpc_listen(d->node.rpc, d->node.id.host, (uint16_t)(d->node.id.port + PORT_MIGRATE), NULL);
 	if (r)
-		log_error("migrate", "cannot listen on %s port %u: %s", d->id.host, d->id.port + PORT_MIGRATE, strerror(-r));
+		log_error("migrate", "cannot listen on %s port %u: %s", d->node.id.host, d->node.id.port + PORT_MIGRATE, strerror(-r));
 	return r;
 }
 
 static int start_service(struct daemon *d)
 {
 	struct service_conf conf = {
-		.state_dir = d->state_dir,
+		.state_dir = d->node.state_dir,
 		.run_dir = d->run_dir,
 		.programs = d->programs,
 		.cfs_type = d->cfs_type,
-		.node_id = d->id.id,
-		.pid_bits = d->id.pid_bits,
+		.node_id = d->node.id.id,
+		.pid_bits = d->node.id.pid_bits,
 		.watch = d->watch,
 	};
 	int r = find_programs(d);
@@ -122,12 +112,12 @@ static int start_service(struct daemon *d)
 		log_error("migrate", "cannot find the directory of the cfs-migrated program: %s", strerror(-r));
 		return r;
 	}
-	return service_new(&d->loop, d->rpc, &conf, &d->svc);
+	return service_new(&d->loop, d->node.rpc, &conf, &d->svc);
 }
 
 static int prepare_boot(const struct daemon *d)
 {
-	const int r = holds_avoid(&(struct service_conf){ .state_dir = d->state_dir, .node_id = d->id.id, .pid_bits = d->id.pid_bits });
+	const int r = holds_avoid(&(struct service_conf){ .state_dir = d->node.state_dir, .node_id = d->node.id.id, .pid_bits = d->node.id.pid_bits });
 
 	if (r)
 		log_error("migrate", "cannot keep new processes off the pids of absent jobs: %s", strerror(-r));
@@ -175,7 +165,7 @@ static error_t parse_option(int key, char *arg, struct argp_state *state)
 
 	switch (key) {
 	case 'b': d->is_boot = true; return 0;
-	case 's': d->state_dir = arg; return 0;
+	case 's': d->node.state_dir = arg; return 0;
 	case 'r': d->run_dir = arg; return 0;
 	case 't': d->cfs_type = arg; return 0;
 	default: return ARGP_ERR_UNKNOWN;
@@ -198,7 +188,7 @@ static void parse_options(int argc, char **argv, struct daemon *d)
 	d->run_dir = "/run/cfs";
 	d->cfs_type = "fuse.cfs";
 	argp_parse(&argp, argc, argv, 0, NULL, d);
-	d->state_dir = state_dir_choose(d->state_dir);
+	d->node.state_dir = state_dir_choose(d->node.state_dir);
 }
 
 int main(int argc, char **argv)
@@ -213,9 +203,9 @@ int main(int argc, char **argv)
 	/* While we work something stands still. CRIU and cfs-job inherit it; what they start has its own. */
 	setpriority(PRIO_PROCESS, 0, NICE);
 	prctl(PR_SET_PDEATHSIG, SIGTERM); /* cfsd's death is ours: its successor starts ours */
-	r = node_identity_load(d->state_dir, &d->id);
+	r = node_identity_load(d->node.state_dir, &d->node.id);
 	if (r) {
-		log_error("migrate", "cannot read this node's state in %s: %s", d->state_dir, strerror(-r));
+		log_error("migrate", "cannot read this node's state in %s: %s", d->node.state_dir, strerror(-r));
 		return 1;
 	}
 	if (d->is_boot)
@@ -227,7 +217,7 @@ int main(int argc, char **argv)
 	uv_signal_start(&d->term, on_term, SIGTERM);
 	if (start_rpc(d) || watch_config(d) || start_service(d))
 		return 1;
-	log_info("migrate", "listens on %s port %u", d->id.host, d->id.port + PORT_MIGRATE);
+	log_info("migrate", "listens on %s port %u", d->node.id.host, d->node.id.port + PORT_MIGRATE);
 	uv_run(&d->loop, UV_RUN_DEFAULT);
 	home_stop(d->svc);
 	return 0;

@@ -85,6 +85,7 @@ static void on_tick(uv_timer_t *t)
 
 	if ((!l->client.rpc && load_identity(&l->client, &l->loop)) || node_client_recall(&l->client) < 0)
 		return;
+	rpc_set_level(l->client.rpc, l->client.config->level);
 	n = config_node_by_id(l->client.config, l->origin->node);
 	if (n && !l->conn && !rpc_connect(l->client.rpc, n->host, (uint16_t)(n->port + PORT_MIGRATE), CONNECT_MS, &events, l, &l->conn))
 		rpc_conn_expect(l->conn, n->id);

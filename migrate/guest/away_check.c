@@ -18,28 +18,18 @@ struct question {
 	uint32_t node;
 };
 
-/* Where job ID went from here. 0 or -errno. */
-static int went_to(const struct service *svc, const char *id, uint32_t *ret_node)
-{
-	struct away away;
-	int r = away_read(svc->conf.state_dir, id, &away);
-
-	if (r)
-		return r;
-	*ret_node = away.node;
-	away_release(&away);
-	return 0;
-}
-
 /* A node has a job as a guest before the source notes the move, and until it notes the next one. */
 static void on_known(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	const char *id = ((const struct msg_job_known_req *)msg)->job;
-	struct msg_job_known_rep rep;
-	uint32_t node;
+	struct service *svc = ctx;
+	struct away away;
+	const int r = away_read(svc->conf.state_dir, id, &away);
+	const struct msg_job_known_rep rep = { guest_to_read(svc, id) || r != -ENOENT };
 
 	(void)conn;
-	rep.known = guest_to_read(ctx, id) || went_to(ctx, id, &node) != -ENOENT;
+	if (!r)
+		away_release(&away);
 	rpc_reply(rq, 0, &rep);
 }
 
@@ -60,12 +50,10 @@ static void answered(void *ctx, int status, const void *msg)
 static void ask(void *ctx, const char *id)
 {
 	struct service *svc = ctx;
-	const struct config_node *node;
-	struct question *q;
-	uint32_t to;
+	const uint32_t to = guest_went_to(svc, id);
+	const struct config_node *node = to ? service_node(svc, to) : NULL;
+	struct question *q = node && node->state == NODE_UP ? malloc(sizeof(*q)) : NULL;
 
-	node = went_to(svc, id, &to) ? NULL : service_node(svc, to);
-	q = node && node->state == NODE_UP ? malloc(sizeof(*q)) : NULL;
 	if (!q)
 		return;
 	*q = (struct question){ .svc = svc, .node = to };

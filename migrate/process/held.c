@@ -91,7 +91,7 @@ static void take_stat(struct held *h, const struct stat *st)
 }
 
 /* False when there is none any more. A running process may put another file in its place between two calls, so the name is read twice. */
-static bool read_link_with(struct held *h, int stat_flags)
+static bool read_link(struct held *h, int stat_flags)
 {
 	const char *path = HELD_PATH(h);
 	char again[sizeof(h->link)];
@@ -107,11 +107,6 @@ static bool read_link_with(struct held *h, int stat_flags)
 		n = readlink(path, again, sizeof(again) - 1);
 	}
 	return n > 0;
-}
-
-static bool read_link(struct held *h)
-{
-	return read_link_with(h, 0);
 }
 
 static void read_fdinfo(struct held *h)
@@ -130,7 +125,7 @@ static void read_fdinfo(struct held *h)
 static bool read_fd(pid_t pid, int fd, int stat_flags, struct held *ret_held)
 {
 	*ret_held = (struct held){ .pid = pid, .kind = HELD_FD, .fd = fd };
-	if (!read_link_with(ret_held, stat_flags))
+	if (!read_link(ret_held, stat_flags))
 		return false;
 	read_fdinfo(ret_held);
 	return true;
@@ -201,7 +196,7 @@ int held_maps(pid_t pid, held_fn fn, void *ctx)
 		h.shared = map.mode[3] == 's';
 		h.flags = map.mode[1] == 'w' ? O_RDWR : O_RDONLY;
 		/* It was unmapped meanwhile, or its process has ended. */
-		if (!is_same_file && !read_link(&h) && (errno == ENOENT || errno == ESRCH || errno == EACCES)) {
+		if (!is_same_file && !read_link(&h, 0) && (errno == ENOENT || errno == ESRCH || errno == EACCES)) {
 			h.link[0] = 0;
 			continue;
 		}
@@ -220,7 +215,7 @@ int held_paths(pid_t pid, held_fn fn, void *ctx)
 	for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]) && !r; i++) {
 		struct held h = { .pid = pid, .kind = kinds[i], .flags = O_PATH };
 
-		if (read_link(&h))
+		if (read_link(&h, 0))
 			r = fn(ctx, &h);
 	}
 	return r;

@@ -502,7 +502,7 @@ static void on_prepare(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 	} else {
 		_cleanup_close_ int ns = guest_net_new();
 
-		r = ns < 0 ? ns : guest_net_enter(t->guest, ns, 0, entered, p);
+		r = ns < 0 ? ns : jobctl_ask(t->guest->jc, JOB_NETWORK, NULL, ns, entered, p);
 		if (r)
 			prepared(p, r);
 	}
@@ -521,7 +521,7 @@ static void tell_tunnel_live(struct target *t, const struct forward_record *rec)
 	struct wire_writer listeners = { 0 };
 
 	inet_diag_each(diag, IPPROTO_TCP, INET_STATE(TCP_LISTEN), add_listener, &listeners);
-	step.sockets = blob_of(&listeners);
+	step.sockets = wire_blob_of(&listeners);
 	forward_call(t->svc, FORWARD_TUNNEL, rec->stay, &step, NULL, NULL);
 	wire_writer_release(&listeners);
 }

@@ -60,7 +60,7 @@ void forwarder_exit(struct forwarder *f)
 
 void link_flush(struct link *link)
 {
-	const struct msg_forward_packets_req message = { blob_of(&link->batch) };
+	const struct msg_forward_packets_req message = { wire_blob_of(&link->batch) };
 
 	if (link->batch.err) {
 		wire_writer_release(&link->batch);

@@ -229,7 +229,7 @@ static void on_attach(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, cons
 		rpc_reply(rq, r, NULL);
 	else
 		rpc_reply(rq, 0,
-			  &(struct msg_forward_attach_rep){ blob_of(&network),
+			  &(struct msg_forward_attach_rep){ wire_blob_of(&network),
 							    take_ephemeral(stay_of(g, conn)) });
 	wire_writer_release(&network);
 }
@@ -254,8 +254,8 @@ static void on_report(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, cons
 	rpc_reply(rq, 0,
 		  &(struct msg_forward_report_rep){
 			  .is_current = !stay->has_left,
-			  .denied = blob_of(&denied),
-			  .taken = blob_of(&taken),
+			  .denied = wire_blob_of(&denied),
+			  .taken = wire_blob_of(&taken),
 			  .ephemeral = take_ephemeral(stay),
 		  });
 	wire_writer_release(&denied);

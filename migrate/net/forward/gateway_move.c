@@ -101,7 +101,7 @@ static void finish(struct gateway *g, uint64_t stay)
 			ports_release(g, c);
 	}
 	ports_update_tap(g);
-	kept = blob_of(&m->kept);
+	kept = wire_blob_of(&m->kept);
 	link_each(&kept, repeat, g);
 	wire_writer_release(&m->kept);
 	*m = (struct move){ 0 };

@@ -42,11 +42,6 @@ int socket_entry_put(struct wire_writer *w, const struct inet_key *key, enum soc
 /* False at the end of the list, or at an invalid entry. */
 bool socket_entry_get(struct wire_reader *r, struct inet_key *ret_key, enum socket_use *ret_use);
 
-static inline struct wire_blob blob_of(const struct wire_writer *w)
-{
-	return (struct wire_blob){ w->buf, (uint32_t)w->len };
-}
-
 /* ---- cfs-migrated ---- */
 
 /* A listening socket for the process NAME (record.h), or -errno. */

@@ -513,7 +513,7 @@ static void report(struct tunnel *t, bool has_ended)
 	check_shortage(t, &s);
 	t->nr_syns = 0;
 	t->is_idle = !r && !s.sockets.len && !s.has_detours;
-	req = (struct msg_forward_report_req){ blob_of(&s.sockets), t->nr_ephemeral };
+	req = (struct msg_forward_report_req){ wire_blob_of(&s.sockets), t->nr_ephemeral };
 	if (s.nr_used - s.nr_waiting > t->nr_ephemeral / 8)
 		req.nr_ephemeral *= 4;
 	if (!r && !s.sockets.len && !s.has_detours && (has_ended || !t->is_current))

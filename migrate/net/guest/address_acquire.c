@@ -154,7 +154,8 @@ static void make_link(struct acquisition *q, struct guest *g)
 		fail_step(q, step, r);
 		return;
 	}
-	r = guest_net_enter(g, ns, JOB_NET_OWN_ADDRESS, entered, q);
+	r = jobctl_ask(g->jc, JOB_NETWORK, JOB_ARGS(.net_flags = JOB_NET_OWN_ADDRESS), ns, entered,
+		       q);
 	if (r)
 		entered(q, r, NULL, -1);
 }

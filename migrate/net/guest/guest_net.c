@@ -19,11 +19,6 @@ int guest_net_new(void)
 	return r ? r : TAKE_FD(ns);
 }
 
-int guest_net_enter(struct guest *g, int ns, unsigned flags, jobctl_done done, void *ctx)
-{
-	return jobctl_ask(g->jc, JOB_NETWORK, JOB_ARGS(.net_flags = flags), ns, done, ctx);
-}
-
 int guest_net_open(const struct guest *g)
 {
 	return netns_is_other(g->job.root) ? netns_of(g->job.root) : -ENOENT;

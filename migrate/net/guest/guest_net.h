@@ -11,11 +11,6 @@
 
 /* A namespace for a job: netns_new(), with its loopback link up. A descriptor, or -errno. */
 int guest_net_new(void);
-/*
- * Makes G enter NS, which the caller keeps. Only before its command or restore starts. FLAGS are
- * JOB_NET_*. DONE follows unless -errno is returned.
- */
-int guest_net_enter(struct guest *g, int ns, unsigned flags, jobctl_done done, void *ctx);
 /* A descriptor of G's namespace, -ENOENT if G is in the node's, or -errno. */
 int guest_net_open(const struct guest *g);
 

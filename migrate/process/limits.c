@@ -40,10 +40,8 @@ static const struct limit {
 	{ "memory.swap.max", MOST },
 	{ "memory.swap.high", MOST },
 	{ "memory.zswap.max", MOST },
-	{ "hugetlb.2MB.max", MOST },
-	{ "hugetlb.2MB.rsvd.max", MOST },
-	{ "hugetlb.1GB.max", MOST },
-	{ "hugetlb.1GB.rsvd.max", MOST },
+#define HUGETLB(size) { "hugetlb." size ".max", MOST }, { "hugetlb." size ".rsvd.max", MOST }
+	HUGE_PAGE_SIZES(HUGETLB),
 	{ "cpu.max", QUOTA },
 	{ "cpu.weight", WEIGHT },
 	{ "cpu.idle", FLAG },
@@ -65,7 +63,7 @@ static struct value parse(enum kind kind, const char *line)
 		line += 8;
 	n = sscanf(line, "%" SCNu64 "%*[ ]%" SCNu64, &v.amount, &v.period);
 	switch (kind) {
-	case MOST: v.holds = n >= 1; break;
+	case MOST: v.holds = n >= 1 && v.amount < LIMIT_NONE; break;
 	case QUOTA: v.holds = n == 2 && v.period; break;
 	case WEIGHT: v.holds = n >= 1 && v.amount > 0 && v.amount < 100; break;
 	case FLAG: v.holds = n >= 1 && v.amount; break;

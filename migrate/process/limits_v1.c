@@ -17,7 +17,9 @@
 
 #define PREFIX "cfs-job-"
 #define JOIN_TRIES 3
-#define UNLIMITED (UINT64_C(1) << 62) /* memory's "no limit" is just below 2^63 */
+#define HUGETLB(size) \
+	{ "hugetlb." size ".max", "hugetlb", "hugetlb." size ".limit_in_bytes", NULL, 0, 0 }
+#define HUGETLB_RESERVED(size) HUGETLB(size ".rsvd")
 
 static const struct limit {
 	const char *name, *controller, *file;
@@ -26,8 +28,8 @@ static const struct limit {
 } limits[] = {
 	{ "pids.max", "pids", "pids.max", NULL, 0, 0 },
 	{ "memory.max", "memory", "memory.limit_in_bytes", NULL, 0, 0 },
-	{ "hugetlb.2MB.max", "hugetlb", "hugetlb.2MB.limit_in_bytes", NULL, 0, 0 },
-	{ "hugetlb.1GB.max", "hugetlb", "hugetlb.1GB.limit_in_bytes", NULL, 0, 0 },
+	HUGE_PAGE_SIZES(HUGETLB),
+	HUGE_PAGE_SIZES(HUGETLB_RESERVED),
 	{ "cpu.max", "cpu", "cpu.cfs_quota_us", "cpu.cfs_period_us", 0, 0 },
 	{ "cpu.weight", "cpu", "cpu.shares", NULL, 1024, 100 },
 };
@@ -93,7 +95,7 @@ static bool read_number(const char *dir, const char *file, uint64_t *ret_number)
 static bool read_limit(const char *dir, const struct limit *l, uint64_t *amount, uint64_t *period)
 {
 	*period = 1;
-	if (!read_number(dir, l->file, amount) || *amount >= (l->normal_v1 ?: UNLIMITED))
+	if (!read_number(dir, l->file, amount) || *amount >= (l->normal_v1 ?: LIMIT_NONE))
 		return false;
 	if (l->normal_v1)
 		*amount = (*amount * l->normal_v2 + l->normal_v1 / 2) / l->normal_v1 ?: 1;
@@ -127,7 +129,7 @@ bool limits_v1_has_others(pid_t pid)
 		/* The file of a disk's limit is empty, or has lines such as "8:0 1000". */
 		for (; !path_is_within(own, dir); *strrchr(dir, '/') = 0)
 			if (read_number(dir, l->file, &amount) ?
-				    amount < UNLIMITED :
+				    amount < LIMIT_NONE :
 				    text_file_read(PATH_JOIN(dir, l->file), line, sizeof(line)) > 0)
 				return true;
 	}

@@ -12,6 +12,11 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+/* The kernel can show "no limit" as a number just below 2^63. */
+#define LIMIT_NONE (UINT64_C(1) << 62)
+/* All those of x86-64, and of arm64 with pages of 4, 16 or 64 KiB. */
+#define HUGE_PAGE_SIZES(X) X("64KB"), X("2MB"), X("32MB"), X("512MB"), X("1GB"), X("16GB")
+
 /*
  * The strictest limit NAME of PID's groups; false if there is none. A group that also holds the
  * caller limits the node and not the process, and is left out.

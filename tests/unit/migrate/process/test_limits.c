@@ -138,3 +138,22 @@ Test(limits, no_other_file_is_written)
 		cr_expect_eq(limits_write(service, bad[i], name), -EBADMSG, "%s", bad[i]);
 	}
 }
+
+Test(limits, huge_pages_of_every_size_are_limited)
+{
+	static const char *const files[] = { "hugetlb.64KB.max", "hugetlb.32MB.rsvd.max",
+					     "hugetlb.512MB.max", "hugetlb.16GB.max" };
+	char text[LIMITS_LEN], name[LIMIT_NAME_LEN], value[64];
+
+	put(slice, "hugetlb.32MB.max", "9223372036854771712\n");
+	for (size_t i = 0; i < sizeof(files) / sizeof(*files); i++) {
+		put(slice, files[i], "17179869184\n");
+		put(service, files[i], "max\n");
+	}
+	limits_read(top, slice, 0, text);
+	cr_assert_eq(limits_write(service, text, name), 0);
+	for (size_t i = 0; i < sizeof(files) / sizeof(*files); i++) {
+		get(service, files[i], value);
+		cr_expect_str_eq(value, "17179869184", "%s", files[i]);
+	}
+}

@@ -67,7 +67,7 @@ static int judge(const struct resume_dir *d, const char *checkpoint,
 	if (now.st_mtime <= d->last_write)
 		return copy_end(d, f->path, file, then.st_size);
 	print_error("cfs run: warning: other programs append to %s, so it stays as it is, and may "
-		    "get some lines of this job twice\n",
+		    "get some lines of this job twice: give each job its own file\n",
 		    f->path);
 	return 1;
 }

@@ -92,6 +92,15 @@ for ending in true "mv all renamed"; do
 	[[ $said == *"find their lines in"*other ]] || fail "it said: $said"
 done
 
+step "a file that another program appends to later stays, with a warning of the line that it gets twice"
+job="--resume=saved --every 1h sh -c 'exec 3>>both; echo runs; until [ -e write ]; do sleep 0.1; done; echo own >&3
+	until [ -e leave ]; do sleep 0.1; done' >both.out"
+must_be "the status" "$(interrupt node1 "$job" 'test -s both.out' TERM)" 143
+must_be "the status" "$(interrupt node1 "$job" 'touch write; test -s both' KILL)" 137
+eventually 10 "no process is left" is_gone node1
+said=$(user node1 "echo other >>both; touch -d '1 hour' both leave; cfs run 2>&1 $job; xargs <both")
+[[ $said == *"lines of this job twice"*"own other own" ]] || fail "it said: $said"
+
 step "a checkpoint has the job's own files in /tmp, and no others"
 job="--resume=saved sh -c 'mkdir /tmp/own; yes | head -c 70M >/tmp/own/f; echo runs; until [ -e tmp ]; do sleep 0.1; done
 	wc -c </tmp/own/f; rm -r /tmp/own; test ! -e /tmp/foreign' >tmp.out"

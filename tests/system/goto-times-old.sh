@@ -6,7 +6,9 @@
 . "$CFS_SRCDIR/tests/lib/releases.sh"
 # shellcheck source=tests/lib/clocks.sh
 . "$CFS_SRCDIR/tests/lib/clocks.sh"
+. "$CFS_SRCDIR/tests/lib/driven.sh"
 requires_lab
+requires_program python3
 stage=$(mktemp -d -p /var/tmp)
 trap 'rm -rf "$stage"' EXIT
 stage_release 19acdda "$stage/old"
@@ -37,3 +39,10 @@ done
 finish
 [[ $(lab log node2) == *"loses its start time and CPU time: node3 runs an older version"* ]] ||
 	fail "node2 has not logged the loss"
+
+step "the processor time does start again on the old node"
+start_driven busy env -C /cluster PATH=/usr/bin
+does 'while time.process_time() < 1: pass'
+move_to node3
+gives 'time.process_time() < 1' True
+stop_driven

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
-# Builds a crate. Its build script takes the steps, and the compiler runs after the moves.
+# Builds a crate into /cluster. Its build script takes the steps, and the compiler runs after the moves.
 # needs: cargo rustc
 mkdir src
 printf '%s\n' '[package]' 'name = "sum"' 'version = "1.0.0"' '[profile.dev]' 'debug = false' >Cargo.toml
@@ -11,5 +11,5 @@ fn main() {
 }
 END
 echo 'fn main() { println!("{}", include!("sum.rs")); }' >src/main.rs
-cargo build --quiet --offline --target-dir .target
-.target/debug/sum
+cargo build --quiet --offline --target-dir "$SHARED/.target"
+"$SHARED/.target/debug/sum"

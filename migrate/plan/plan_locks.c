@@ -19,6 +19,7 @@
 #include "cluster/local/lock_ioctl.h"
 #include "common/cleanup.h"
 #include "common/proc.h"
+#include "common/process/proc_maps.h"
 #include "common/text_file.h"
 #include "migrate/files/homefs/homefs.h"
 #include "migrate/process/held_locks.h"
@@ -266,21 +267,51 @@ int plan_locks_check_fd(const struct plan_conf *conf, const struct plan_devs *de
 	return objects_add(objects, "local-lock", by, fd) ? 0 : -ENOMEM;
 }
 
+static int is_inode_of(void *ctx, pid_t pid, int fd, uint64_t dev, uint64_t ino)
+{
+	const struct held *file = ctx;
+
+	(void)pid, (void)fd;
+	return dev == file->dev && ino == file->ino;
+}
+
+static bool is_used_outside(const struct tree *tree, const struct held *map)
+{
+	_cleanup_dir_ DIR *proc = opendir("/proc");
+	struct held file = *map;
+
+	DIR_FOREACH_NUMBER(proc, pid) {
+		if (tree_has(tree, pid))
+			continue;
+		if (held_fd_inodes(pid, is_inode_of, &file))
+			return true;
+		PROC_MAPS_FOREACH(pid, other)
+			if (other.dev == map->dev && other.ino == map->ino)
+				return true;
+	}
+	return false;
+}
+
 /* A line of /proc/locks: "1: FLOCK  ADVISORY  WRITE 4711 00:2f:12 0 EOF". */
-static bool locks_mapping(const char *line, const struct tree *tree, const struct held *map)
+static bool locks_mapping(const char *line, const struct tree *tree, const struct held *map,
+			  bool is_private)
 {
 	unsigned long long ino;
 	unsigned maj, min;
-	char kind[16];
+	char kind[16], type[16];
 	int pid;
 
-	if (sscanf(line, "%*d: %15s %*s %*s %d %x:%x:%llu", kind, &pid, &maj, &min, &ino) != 5 ||
+	if (sscanf(line, "%*d: %15s %*s %15s %d %x:%x:%llu", kind, type, &pid, &maj, &min, &ino) !=
+		    6 ||
 	    ino != map->ino)
 		return false;
-	/* An OFD lock has no pid. On btrfs the device differs from that of stat(2). */
+	/* An OFD lock has no pid, and anybody's read lock on libc must not stop all moves. */
 	if (!strcmp(kind, "OFDLCK"))
-		return makedev(maj, min) == map->dev;
-	return !strcmp(kind, "FLOCK") && tree_has(tree, pid);
+		return makedev(maj, min) == map->dev &&
+		       (is_private || !strcmp(type, "WRITE") || !is_used_outside(tree, map));
+	/* On btrfs the minor number differs from that of stat(2). */
+	return !strcmp(kind, "FLOCK") && tree_has(tree, pid) &&
+	       (is_private || maj == major(map->dev));
 }
 
 /*
@@ -345,20 +376,25 @@ void plan_locks_check_map(const struct plan_conf *conf, const struct plan_devs *
 			  const struct tree *tree, const struct held *map, char **locks,
 			  struct reasons *reasons)
 {
+	const bool is_private = plan_is_private(devs, map);
+	char ino[24];
+
 	if (!conf->tracer && S_ISREG(map->mode) && plan_devs_has(devs, map->dev) &&
 	    tree_took_lock(tree, map))
 		check_locked_map(tree, map, reasons);
 	if (conf->relay && map->shared && devs->homefs && map->dev == devs->homefs && map->nlink &&
 	    !is_java_counters(map) && homefs_is_locked(map))
 		check_locked_map(tree, map, reasons);
-	/* Reading /proc/locks waits for an RCU grace period, which a stopped tree should not. */
-	if (conf->tracer || !map->nlink || !plan_is_private(devs, map) ||
+	/* Reading /proc/locks waits for an RCU grace period, too long for a stopped tree or an
+	 * epoch. */
+	if (conf->tracer || !map->nlink || !(is_private || conf->is_move || conf->is_checkpoint) ||
 	    !is_local(conf, devs, map) || is_java_counters(map))
 		return;
-	if (!*locks && !(*locks = load_locks()))
+	snprintf(ino, sizeof(ino), ":%llu ", (unsigned long long)map->ino);
+	if ((!*locks && !(*locks = load_locks())) || !strstr(*locks, ino))
 		return;
 	for (const char *line = *locks, *end; (end = strchr(line, '\n')); line = end + 1) {
-		if (locks_mapping(line, tree, map)) {
+		if (locks_mapping(line, tree, map, is_private)) {
 			if (!plan_stays_at_home(devs, map) || !has_locked_descriptor(tree, map))
 				reasons_add(reasons, "local-lock map of %d %s", map->pid,
 					    map->link);

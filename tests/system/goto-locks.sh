@@ -19,6 +19,8 @@ if kind == "posix":
     fcntl.lockf(fd, fcntl.LOCK_EX)
 elif kind == "ofd":
     fcntl.fcntl(fd, fcntl.F_OFD_SETLK, struct.pack("hhqqi4x", fcntl.F_WRLCK, 0, 0, 0, 0))
+elif kind == "mapped-ofd":
+    fcntl.fcntl(fd, fcntl.F_OFD_SETLK, struct.pack("hhqqi4x", fcntl.F_RDLCK, 0, 0, 0, 0))
 elif kind == "lease":
     signal.signal(signal.SIGIO, signal.SIG_IGN)
     fcntl.fcntl(fd, fcntl.F_SETLEASE, fcntl.F_RDLCK)
@@ -29,11 +31,11 @@ elif kind in ("wal", "exclusive"):
         db.execute("pragma locking_mode=exclusive")
     db.executescript("pragma journal_mode=wal; create table if not exists t(a)")
     db.execute("insert into t values(1)")
-elif kind not in ("waits", "open"):
+elif kind not in ("waits", "open", "mapped-unlocked"):
     fcntl.flock(fd, fcntl.LOCK_EX)
 if kind.startswith("mapped"):
     ctypes.CDLL(None).mmap(None, 4096, 1, 1, fd, 0)  # Python's own mmap keeps a descriptor
-if kind == "mapped":
+if kind in ("mapped", "mapped-ofd", "mapped-unlocked"):
     os.close(fd)
 if kind == "nameless":
     os.unlink(path)
@@ -78,6 +80,15 @@ hold mapped /tmp/mapped
 is_refused "local-lock map of $pid /tmp/mapped: "
 for path in /dev/shm/flock /run/job /tmp/dir /cluster/dir /tmp/mapped; do
 	! on node1 flock -n $path true || fail "a second process got the lock of $path"
+done
+
+step "a lock in a system directory that only a mapping keeps"
+for kind in mapped mapped-ofd; do
+	on node2 sh -c "echo text >/run/$kind"
+	hold $kind /run/$kind
+	is_refused "local-lock map of $pid /run/$kind: "
+	hold mapped-unlocked /run/$kind
+	on node1 cfs migrate "$pid" node2
 done
 
 step "a process that waits for such a lock"

@@ -27,11 +27,12 @@ static bool is_same_file(int a, int b)
 }
 
 /* AT is an O_PATH descriptor. Returns a descriptor that holds the lock, or -errno. */
-static int open_locked(int at, const struct msg_home_lock_req *req)
+static int open_locked(int at, const struct msg_home_lock_range_req *req)
 {
 	bool is_flock = req->flags & HOME_LOCK_FLOCK;
 	bool is_exclusive = req->flags & HOME_LOCK_EXCLUSIVE;
 	struct flock range = { .l_type = is_exclusive ? F_WRLCK : F_RDLCK,
+			       .l_start = (off_t)req->start,
 			       .l_len = (off_t)req->len };
 	_cleanup_close_ int fd = openat(at, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
@@ -46,7 +47,7 @@ static int open_locked(int at, const struct msg_home_lock_req *req)
 	return TAKE_FD(fd);
 }
 
-int home_locks_take(struct home_lock **list, int root, const struct msg_home_lock_req *req)
+int home_locks_take(struct home_lock **list, int root, const struct msg_home_lock_range_req *req)
 {
 	_cleanup_close_ int at = private_open(root, req->path, O_PATH), fd = -1;
 	struct home_lock *l;

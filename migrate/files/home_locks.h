@@ -9,7 +9,7 @@
 #define HOME_LOCKS_MAX 32
 
 enum home_lock_flags {
-	HOME_LOCK_FLOCK = 1 << 0, /* else a record lock from byte 0 on */
+	HOME_LOCK_FLOCK = 1 << 0, /* else a record lock */
 	HOME_LOCK_EXCLUSIVE = 1 << 1,
 };
 
@@ -20,7 +20,7 @@ struct home_lock;
  * Takes a lock below ROOT with the caller's rights, without waiting. Asking again is harmless, and
  * moves the lock to a file that has replaced the first. 0, -EAGAIN if it is taken, or -errno.
  */
-int home_locks_take(struct home_lock **list, int root, const struct msg_home_lock_req *req);
+int home_locks_take(struct home_lock **list, int root, const struct msg_home_lock_range_req *req);
 void home_locks_drop(struct home_lock **list, uint32_t id);
 void home_locks_release(struct home_lock **list);
 /* Makes an empty file to lock, and packs its version into RET_FILE. 0, -EEXIST or -errno. */

@@ -101,9 +101,8 @@ static uint64_t check_job(struct mirror *m, pid_t job)
 {
 	const struct mirror_check check = { m, m->homefs, m->link };
 	const uint64_t start_ns = clock_ns(CLOCK_MONOTONIC);
-	_cleanup_tree_ struct tree t;
+	_cleanup_tree_ struct tree t = { 0 };
 
-	tree_init(&t);
 	for (size_t i = 1, nr = tree_read(&t, job) ? 0 : t.nr; i < nr; i++)
 		m->checks->process(&check, t.procs[i].pid);
 	return start_ns + MIN(CHECK_NS + PAUSE_PER_SCAN * (clock_ns(CLOCK_MONOTONIC) - start_ns),
@@ -117,16 +116,15 @@ static bool is_same_lock(const struct mirrored *l, const struct held *fd,
 {
 	return l->fd.ino == fd->ino && !strcmp(l->fd.link, fd->link) &&
 	       l->lock.is_flock == lock->is_flock && l->lock.is_exclusive == lock->is_exclusive &&
-	       l->lock.len == lock->len;
+	       l->lock.start == lock->start && l->lock.len == lock->len;
 }
 
-/* A lock on an inner range guards contents, of which the job has its own copy. */
 static int note_lock(void *ctx, const struct held *fd, const struct held_lock *lock)
 {
 	struct mirror *m = ctx;
 	struct mirrored *spare = NULL;
 
-	if (lock->start)
+	if (m->checks->guards_contents(fd->link, lock->start, lock->len))
 		return 0;
 	FOREACH_LOCK(m, l) {
 		if (!l->id) {
@@ -331,8 +329,12 @@ static int ask_home(struct mirror *m, const struct mirrored *l)
 			 (l->lock.is_exclusive ? HOME_LOCK_EXCLUSIVE : 0),
 		.len = l->lock.len,
 	};
+	const struct msg_home_lock_range_req range = { req.id, req.path, req.flags, req.len,
+						       l->lock.start };
 	struct wire_reader rd;
 
+	if (range.start)
+		return home_link_call(m->link, MSG_home_lock_range, &range, &rd);
 	return home_link_call(m->link, MSG_home_lock, &req, &rd);
 }
 

@@ -23,8 +23,10 @@ struct mirror_check {
 	struct home_link *link;
 };
 
-/* Further checks of a job that has data directories. */
+/* `job` and `process` are further checks of a job that has data directories. */
 struct mirror_checks {
+	/* Such a record lock is not repeated, because the job has its own copy of the contents. */
+	bool (*guards_contents)(const char *path, uint64_t start, uint64_t len);
 	/* With each poll that finds that the job has run. TREE begins with its cfs-job. */
 	void (*job)(const struct mirror_check *check, const struct tree *tree);
 	/* Every few seconds. */

@@ -90,6 +90,27 @@ done
 must_fail "" on node1 flock -n /run/free.lock true
 stop_driven
 
+step "record locks there cover the same bytes at home, and return with the job"
+locked_bytes_are()
+{
+	[[ $(on node1 python3 -c 'import os
+fd = os.open("/dev/shm/ranges", os.O_RDWR)
+for byte in range(10):
+    os.lseek(fd, byte, os.SEEK_SET)
+    try: os.lockf(fd, os.F_TEST, 1)
+    except OSError: print(byte, end="")') == "$1" ]]
+}
+start_driven ranges "${ann[@]}"
+does 'f = open("/dev/shm/ranges", "w")'
+move_to node2
+does 'for start in 2, 6: fcntl.lockf(f, fcntl.LOCK_EX, 2, start)'
+eventually 30 "home has both ranges" locked_bytes_are 2367
+does 'fcntl.lockf(f, fcntl.LOCK_UN, 2, 2)'
+eventually 30 "home releases the first" locked_bytes_are 67
+move_to home
+locked_bytes_are 67 || fail "the job has lost its lock"
+stop_driven
+
 step "a job wants copies of the new files beside its own, but not of other jobs' files"
 on node1 sh -c 'mount -t tmpfs home /home; install -d -o 1234 /home/ann /home/ann/own'
 start_driven tidy "${ann[@]}"

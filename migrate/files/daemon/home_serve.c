@@ -172,7 +172,7 @@ void home_stop(struct service *svc)
 
 #define QUESTIONS(X)                                                                    \
 	X(home_look) X(home_list) X(home_read) X(home_write) X(home_put) X(home_append) \
-	X(home_lock) X(home_unlock) X(home_create) X(home_file)
+	X(home_lock) X(home_lock_range) X(home_unlock) X(home_create) X(home_file)
 #define HANDLER(name)                                                                                \
 	static void on_##name(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg) \
 	{                                                                                            \

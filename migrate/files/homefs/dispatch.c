@@ -3,6 +3,14 @@
 #include "common/cleanup.h"
 #include "migrate/files/overlay/home_view.h"
 
+static int lock_from_start(struct home *h, const struct msg_home_lock_req *req)
+{
+	const struct msg_home_lock_range_req range = { req->id, req->path, req->flags, req->len,
+						       0 };
+
+	return home_locks_take(&h->locks, h->root, &range);
+}
+
 static int dispatch(struct home *h, enum msg_type type, const void *req)
 {
 	switch (type) {
@@ -13,6 +21,8 @@ static int dispatch(struct home *h, enum msg_type type, const void *req)
 	case MSG_home_create:
 		return home_locks_create(h->root, req, &h->data);
 	case MSG_home_lock:
+		return lock_from_start(h, req);
+	case MSG_home_lock_range:
 		return home_locks_take(&h->locks, h->root, req);
 	case MSG_home_unlock:
 		home_locks_drop(&h->locks, ((const struct msg_home_unlock_req *)req)->id);

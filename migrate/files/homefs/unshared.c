@@ -205,4 +205,6 @@ static void check_sockets(const struct mirror_check *check, const struct tree *t
 	}
 }
 
-const struct mirror_checks unshared_checks = { .job = check_sockets, .process = check_process };
+const struct mirror_checks unshared_checks = { .guards_contents = sqlite_is_lock,
+					       .job = check_sockets,
+					       .process = check_process };

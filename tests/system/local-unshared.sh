@@ -90,7 +90,7 @@ done
 must_fail "" on node1 flock -n /run/free.lock true
 stop_driven
 
-step "record locks there cover the same bytes at home, and return with the job"
+step "record locks there cover the same bytes at home, and keep the job away"
 locked_bytes_are()
 {
 	[[ $(on node1 python3 -c 'import os
@@ -107,8 +107,11 @@ does 'for start in 2, 6: fcntl.lockf(f, fcntl.LOCK_EX, 2, start)'
 eventually 30 "home has both ranges" locked_bytes_are 2367
 does 'fcntl.lockf(f, fcntl.LOCK_UN, 2, 2)'
 eventually 30 "home releases the first" locked_bytes_are 67
+must_fail "this lock cannot return home" on node1 cfs migrate --dry-run "$pid" home
+must_fail "this lock cannot return home" on node1 cfs migrate "$pid" home
+does 'fcntl.lockf(f, fcntl.LOCK_UN)'
 move_to home
-locked_bytes_are 67 || fail "the job has lost its lock"
+eventually 30 "home releases the second" locked_bytes_are ""
 stop_driven
 
 step "a job wants copies of the new files beside its own, but not of other jobs' files"

@@ -24,6 +24,7 @@
 #include "migrate/files/overlay/logs.h"
 #include "migrate/files/stale_copies.h"
 #include "migrate/move/written.h"
+#include "migrate/process/held_locks.h"
 #include "migrate/process/rights.h"
 #include "migrate/move/load.h"
 #include "migrate/move/source_state.h"
@@ -395,6 +396,22 @@ static bool user_can_reopen(const struct choice *c, const struct held *h)
 	return at != -EACCES && at != -EPERM;
 }
 
+static int is_mirrored_write_lock(void *ctx, const struct held *fd, const struct held_lock *lock)
+{
+	(void)ctx;
+	return lock->is_exclusive && !sqlite_is_lock(fd->link, lock->start, lock->len);
+}
+
+/* Home holds such a lock for the original (lock_mirror.h), so CRIU would wait for it in vain. */
+static void check_shm_lock(struct choice *c, const struct held *h)
+{
+	if (c->dirs->job && c->dirs->home == c->s->p.target && h->dev == c->devs.own[PRIVATE_SHM] &&
+	    h->nlink && h->has_advisory_lock && held_locks(h, is_mirrored_write_lock, NULL))
+		reasons_add(c->reasons,
+			    "local-lock fd %d of %d %s: this lock cannot return home: "
+			    "try again when it is unlocked", h->fd, h->pid, h->link);
+}
+
 /*
  * SQLite has noted the device number of a mount of cfs-home. At home a second connection would see another one, and nothing there keeps the
  * two from writing at once, or from removing each other's log.
@@ -403,6 +420,7 @@ static int check_return(void *ctx, const struct held *h)
 {
 	struct choice *c = ctx;
 
+	check_shm_lock(c, h);
 	if (c->dirs->job && c->dirs->home == c->s->p.target && h->dev == c->devs.homefs && homefs_database_opened(h) > HOMEFS_OPENED_AT_HOME)
 		reasons_add(c->reasons, "local-lock fd %d of %d %s: this SQLite database was opened away from home, where it could be "
 			    "damaged: try again when it is closed, or move to another node", h->fd, h->pid, h->link);
@@ -414,6 +432,7 @@ static int check_at_home(void *ctx, const struct held *h)
 	struct choice *c = ctx;
 	_cleanup_close_ int fd = -1;
 
+	check_shm_lock(c, h);
 	if (!plan_stays_at_home(&c->devs, h))
 		return 0;
 	/* The kernel learns only by a lookup that home has given the name to another file, as when it rotates a log. */

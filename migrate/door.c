@@ -12,11 +12,11 @@
 
 #include "common/cleanup.h"
 #include "common/log.h"
+#include "common/process/sock_link.h"
 #include "common/unix.h"
 #include "migrate/guest/context.h"
 #include "migrate/door.h"
 #include "migrate/deputy/order.h"
-#include "migrate/process/sock_link.h"
 
 #define ASKING_MAX 64	/* at once, of one user; */
 #define ASKING_ALL 1024 /* of all */

@@ -16,8 +16,8 @@
 
 #include "common/array.h"
 #include "common/cleanup.h"
+#include "common/process/sock_link.h"
 #include "migrate/dump/criu_log.h"
-#include "migrate/process/sock_link.h"
 #include "migrate/rpc.pb-c.h"
 
 #define REASON_MAX 512

@@ -10,8 +10,8 @@
 
 #include "common/cleanup.h"
 #include "common/file.h"
+#include "common/process/sock_link.h"
 #include "common/unix.h"
-#include "migrate/process/sock_link.h"
 
 #define SOCKET_FORMAT "%s/forward/%s" /* the run directory, the name */
 #define SOCKET_TYPE (SOCK_SEQPACKET | SOCK_NONBLOCK)

@@ -13,11 +13,11 @@
 #include "common/cleanup.h"
 #include "common/hash.h"
 #include "common/log.h"
+#include "common/process/sock_link.h"
 #include "common/text_file.h"
 #include "common/unix.h"
 #include "migrate/files/homefs/proxy_request.h"
 #include "migrate/guest/guest.h"
-#include "migrate/process/sock_link.h"
 #include "migrate/unix/daemon/unix_router.h"
 
 #define PROXY_DIR "proxies"

@@ -14,9 +14,9 @@
 #include "common/cleanup.h"
 #include "common/dir.h"
 #include "common/log.h"
+#include "common/process/sock_link.h"
 #include "common/unix.h"
 #include "migrate/guest/guest.h"
-#include "migrate/process/sock_link.h"
 
 enum {
 	REQUEST_MS = 30000,

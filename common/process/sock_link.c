@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "migrate/process/sock_link.h"
+#include "common/process/sock_link.h"
 
 #include <errno.h>
 

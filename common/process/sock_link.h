@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A Unix socket to another program of this node, with its poll handle and a timer. */
-#ifndef CFS_MIGRATE_SOCK_LINK_H
-#define CFS_MIGRATE_SOCK_LINK_H
+#ifndef CFS_COMMON_SOCK_LINK_H
+#define CFS_COMMON_SOCK_LINK_H
 
 #include <stdbool.h>
 #include <uv.h>

@@ -201,7 +201,8 @@ static void check_waiters(struct source *s, const struct pids_survey *survey)
 	if (other->nr)
 		source_warn(s,
 			    "another user's process %d can no longer follow its child %d: "
-"tell that user to find the child with globalview ps", other->pid, other->child);
+			    "tell that user to find the child with globalview ps",
+			    other->pid, other->child);
 }
 
 static void add_dependency(struct depends *d, const struct pid_table *t)
@@ -377,7 +378,9 @@ static void write_image(void *ctx, int error, const struct wire_blob *copies)
 
 	/* Home sends them later, and a job that searches before that is warned. */
 	if (error)
-		log_warn("migrate", "cannot copy the names of the processes at home for process %d: %s", s->p.root, strerror(-error));
+		log_warn("migrate",
+			 "cannot copy the names of the processes at home for process %d: %s",
+			 s->p.root, strerror(-error));
 	wire_writer_init(&w);
 	wire_put_u8(&w, &(uint8_t){ v->has_clash });
 	wire_put_blob(&w, &(struct wire_blob){ bytes, (uint32_t)pid_table_pack(&v->table, bytes) });

@@ -92,8 +92,8 @@ static void find_waiters(struct reading *r)
 		    !own_programs_have(basename(exe)) && tree_namespace(pid, "pid") == pid_ns &&
 		    !tree_proc_read(pid, &p))
 			check_outsider(r, &p,
-				      rights_owner(pid) == uid ||
-					      rights_owner(pid) == rights_owner(r->root));
+				       rights_owner(pid) == uid ||
+					       rights_owner(pid) == rights_owner(r->root));
 }
 
 /* [worker] */

@@ -58,6 +58,26 @@ int capture_keys(const struct snapshots *all, const struct batch *changes, size_
 	return r;
 }
 
+/* A file that was only open when a snapshot was taken is in it, but nobody can reach it there. */
+static int is_named_in_any(const struct snapshots *all, uint64_t ino)
+{
+	struct snapshot_view sv;
+	struct inode in;
+
+	for (const struct snapshot *s = snapshot_newest(all->table); s && ino < s->next_ino;
+	     s = snapshot_before(all->table, s->id)) {
+		int r;
+
+		snapshot_view_init(&sv, *all, s);
+		r = inode_load(&sv.view, ino, &in);
+		if (r < 0 && r != -ESTALE)
+			return r;
+		if (!r && in.nlink && snapshot_has_blocks(&in))
+			return 1;
+	}
+	return 0;
+}
+
 /* What older snapshots read beyond the newest one's size was saved when the file was cut. */
 int capture_removed_files(const struct snapshots *all, struct wire_logpos pos, struct txn *txn)
 {
@@ -75,6 +95,11 @@ int capture_removed_files(const struct snapshots *all, struct wire_logpos pos, s
 		if (r < 0 && r != -ESTALE)
 			return r;
 		if (r < 0 || !snapshot_has_blocks(&in))
+			continue;
+		r = in.nlink ? 1 : is_named_in_any(all, e.ino);
+		if (r < 0)
+			return r;
+		if (!r)
 			continue;
 		/* Whole blocks, because a cut within a damaged one would prevent its repair. */
 		in = hidden_inode(e.ino, blocks_of(in.size) * BLOCK_SIZE, pos);

@@ -63,7 +63,7 @@ static int other_has_blocks(void *ctx, uint32_t tag, const void *val, size_t len
 
 	if (!val || tag == st->rm->snapshot->id)
 		return 0;
-	return inode_decode(0, val, len, &in) < 0 || snapshot_has_blocks(&in);
+	return inode_decode(0, val, len, &in) < 0 || (in.nlink && snapshot_has_blocks(&in));
 }
 
 /* A removed file's backing file goes with the last version of its inode that reads it. */

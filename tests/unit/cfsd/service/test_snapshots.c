@@ -118,6 +118,44 @@ Test(snapshots, a_removed_file_is_not_copied_and_nobody_can_reach_it)
 	cr_assert_eq(space_of(id) / MIB, 3);
 }
 
+static bool is_stored(uint64_t ino)
+{
+	struct inode in;
+
+	return !inode_load_stored(store_view(primary_of(c)->store), ino, &in);
+}
+
+static uint64_t open_file(const char *name)
+{
+	uint64_t ino;
+
+	cr_assert_eq(create_at(c, next(c), name, &ino), 0);
+	cr_assert_eq(write_filled(c, ino, 0, MIB, 1), 0);
+	return ino;
+}
+
+Test(snapshots, a_file_that_was_only_open_is_not_kept)
+{
+	const uint64_t old = open_file("old"), digest = tree_digest(c, LIVE);
+	const uint32_t first = take_snapshot(c, "first");
+	const uint64_t temporary = open_file("temporary");
+
+	cr_assert_eq(unlink_name(c, "old"), 0);
+	cr_assert_eq(unlink_name(c, "temporary"), 0);
+	take_snapshot(c, "second");
+	cr_assert(is_stored(temporary));
+	cr_assert_eq(release(c, old), 0);
+	cr_assert_eq(release(c, temporary), 0);
+	cr_assert(!is_stored(temporary));
+	cr_assert_eq(tree_digest(c, first), digest);
+	remove_snapshot(c, "first");
+	await_freeing();
+	cr_assert(!is_stored(old));
+	remove_snapshot(c, "second");
+	await_freeing();
+	cr_assert_eq(nr_snapshot_keys(c), 0);
+}
+
 Test(snapshots, a_large_truncation_is_saved_in_steps)
 {
 	uint64_t ino = file_of("large", 11), digest = tree_digest(c, LIVE);

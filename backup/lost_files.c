@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "common/by_id.h"
+#include "common/bytes.h"
 #include "common/file_tree.h"
 #include "common/hash.h"
 #include "fs/inode/dentry.h"
@@ -13,6 +14,7 @@
 #include "fs/objects/catalog.h"
 #include "fs/objects/map.h"
 #include "fs/objects/missing.h"
+#include "fs/snapshot/snapshot_view.h"
 
 struct sought_id {
 	uint64_t writer, number;
@@ -278,6 +280,49 @@ static int tell_name(struct loss_search *ls, const struct view_scan *s)
 	return 0;
 }
 
+/* ---- snapshots ---- */
+
+/*
+ * A removed file is kept whole, also its parts that were written after the snapshot. No read would
+ * show that such a part is lost.
+ */
+static int tell_snapshots(struct loss_search *ls)
+{
+	const struct meta_key prefix = version_prefix(KEY_KIND(META_INODE));
+	PREFIX_SCAN(s, ls->lf->view, &prefix, &prefix);
+	bool keeps[SNAPSHOTS_MAX] = { 0 };
+	struct snapshot_table t;
+	struct meta_key key;
+	uint64_t last_ino = 0;
+	uint32_t tag, last_tag = 0;
+	const int r = snapshot_table_load(ls->lf->view, &t);
+
+	if (r < 0)
+		return r == -ENOENT ? 0 : r;
+	while (prefix_next(&s) && version_parse(&s.scan.at, &key, &tag)) {
+		const uint64_t ino = get_be64(key.b + 1);
+		const struct noted_inode *file = find_inode(ls, ino);
+		const uint32_t after = ino == last_ino ? last_tag : 0;
+		struct inode in;
+
+		last_ino = ino;
+		last_tag = tag;
+		if (!file || !file->is_lost || file->is_named || s.scan.at.vlen <= 1 ||
+		    inode_decode(ino, (const uint8_t *)s.scan.at.val + 1, s.scan.at.vlen - 1,
+				 &in) ||
+		    !snapshot_has_blocks(&in))
+			continue;
+		/* Version 0.3.0 also kept files that had no name in any snapshot. */
+		for (size_t i = 0; (in.nlink || !after) && i < t.nr; i++)
+			keeps[i] |= t.all[i].id > after && t.all[i].id <= tag &&
+				    ino < t.all[i].next_ino;
+	}
+	for (size_t i = 0; i < t.nr; i++)
+		if (keeps[i] && snapshot_is_listed(&t.all[i]))
+			ls->lf->found_snapshot(ls->lf->ctx, t.all[i].name);
+	return s.scan.err;
+}
+
 int lost_files_find(struct lost_files *lf)
 {
 	struct loss_search ls = { lf };
@@ -287,6 +332,8 @@ int lost_files_find(struct lost_files *lf)
 		r = scan(&ls, META_MAP_CUT, note_cuts) ?: scan(&ls, META_MAP_ROW, check_row);
 	if (!r && lf->nr_nameless)
 		r = scan(&ls, META_DENTRY, note_directory) ?: scan(&ls, META_DENTRY, tell_name);
+	if (!r && lf->nr_nameless && lf->found_snapshot)
+		r = tell_snapshots(&ls);
 	for (struct noted_inode *in = ls.inodes; in; in = in->hh.next)
 		free(in->name);
 	HASH_FREE_ALL(ls.inodes);

@@ -44,12 +44,18 @@ static void print_path(void *ctx, const char *path)
 	puts(ESCAPED_PATH(path));
 }
 
+static void print_snapshot(void *ctx, const char *name)
+{
+	(void)ctx;
+	print_error("cfs fs: snapshot %s keeps a removed file that lacks a part\n", name);
+}
+
 int fs_lost_files(struct cli_node *n, const struct fs_args *a)
 {
 	const struct config_fs *fs = fs_find_own(n, a->words[0]);
 	struct remote_keys keys = { 0 }, volume = { .node = n };
-	struct lost_files lf = { fs ? fs->id : 0, &keys.view, open_volume,
-				 print_path,	  &volume,    list_tier };
+	struct lost_files lf = { fs ? fs->id : 0, &keys.view, open_volume,   print_path,
+				 &volume,	  list_tier,  print_snapshot };
 	DATA_REPORT(data);
 	int r;
 

@@ -91,6 +91,9 @@ must_say "filesystem one lacks" cfs status --check
 must_fail "/cluster/one/file" cfs scrub one
 on node1 sh -ec 'rm /cluster/one/file; cfs sync'
 must_fail "MISSING" cfs scrub one
+cfs snapshot create one new
+names_snapshot() { [[ $(cfs fs lost-files one 2>&1 | grep -o 'snapshot .* keeps') == "snapshot old keeps" ]]; }
+eventually 30 "lost-files names the snapshot" names_snapshot
 cfs snapshot remove one old
 eventually 60 "nothing is missing" holds one 'f["data"]["missing"] == 0'
 eventually 60 "the scrub is clean" cfs scrub one

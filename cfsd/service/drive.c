@@ -310,7 +310,10 @@ static void report(struct volume *v)
 {
 	struct file_service_host *h = &v->svc->host;
 	struct wire_logpos former = recover_former_position(v), pos = former.lsn ? former : repl_position(v->repl);
+	const bool is_repaired = !pos.lsn && v->repaired_pos.lsn && repl_copy(v->repl) != LEASE_COPY_NONE;
 
+	if (is_repaired)
+		pos = v->repaired_pos;
 	/* Nothing is known of the configuration yet, so nothing of what the copy is worth. A server that says that its own is
 	   none is replaced at once: not before mounts have stopped to trust what it told them. */
 	if (!repl_epoch(v->repl) || (v->stopped_ms && volume_now_ms(v) < v->stopped_ms + TIME_STALE_MS))
@@ -325,6 +328,7 @@ static void report(struct volume *v)
 						    .committed = repl_known_committed(v->repl),
 						    .unconfirmed = repl_is_unconfirmed(v->repl),
 						    .restored = repl_is_restored(v->repl),
+						    .repaired = is_repaired,
 						    .was_in_sync = v->rollback.was_in_sync,
 						    .damaged = !v->recovering && damage_is_known(v->store),
 						    .checking = meta_check_is_awaited(v) });

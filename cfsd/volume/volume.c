@@ -340,10 +340,12 @@ int volume_new(struct file_service *svc, const struct config_fs *fs, uv_timer_cb
 		r = repl_log_new(svc->conf.log_records, svc->conf.log_bytes, &v->log);
 	if (!r) {
 		/* A repaired copy is the last choice of all. Whether there is another, the configuration on file may not know. */
-		if (copy_state_is_repaired(v->store))
+		if (copy_state_is_repaired(v->store)) {
+			v->repaired_pos = store_position(v->store);
 			volume_give_up(v);
-		else
+		} else {
 			repl_log_reset(v->log, store_position(v->store));
+		}
 		r = repl_new(&rc, v->log, flags, &v->repl);
 	}
 	if (r < 0) {

@@ -248,6 +248,7 @@ struct volume {
 	uint64_t merge_ms;   /* when the metadata may be merged next, or when that began */
 	struct resync *resync; /* it is being made anew */
 	bool may_discard;      /* the server knows of no damage that this replica could repair */
+	struct wire_logpos repaired_pos; /* of a store that was opened as repaired; the log is empty then */
 	uint64_t salvage_due_ms; /* recover_tick() tries again */
 	bool has_only_some_inodes; /* at the start of the resync */
 	bool is_unusable;      /* the disk's own filesystem is damaged where the backing files are */

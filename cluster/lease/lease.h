@@ -83,6 +83,7 @@ struct lease_position {
 	bool damaged;		      /* it lacks something that another copy may have */
 	bool checking;		      /* it is reading its metadata, and may turn out to be broken */
 	bool given_up;		      /* its disk has failed, and an administrator accepts the loss */
+	bool repaired;		      /* it may lack any change before its position */
 };
 
 /* Every whole copy that is in sync at EPOCH has come at least to POS. */

@@ -241,7 +241,7 @@ static bool may_lack_synced(const struct lease_position *pos)
 	return pos->copy == LEASE_COPY_BROKEN || pos->restored;
 }
 
-/* How far the copy has come at least. A repaired one reports position 0, so that it ranks last. */
+/* How far the copy has come at least. Older versions report position 0 for a repaired one. */
 static struct wire_logpos progress_of(const struct lease_position *pos)
 {
 	return logpos_is_before(end_of(pos), pos->committed) ? pos->committed : end_of(pos);
@@ -255,6 +255,8 @@ static bool is_longer(const struct lease_position *a, const struct lease_positio
 	/* A repaired copy may lack little, and can take that from an old backup. */
 	if (a->restored != b->restored)
 		return logpos_is_before(progress_of(b), progress_of(a));
+	if (a->repaired != b->repaired && !a->restored)
+		return b->repaired;
 	return logpos_is_before(end_of(b), end_of(a));
 }
 
@@ -322,7 +324,8 @@ static bool has_more(const struct lease_position *stale, const struct lease_posi
 		return false;
 	/* A repair has lost even that note. It takes what it lacks from the others before it
 	 * serves. */
-	if (best->copy == LEASE_COPY_BROKEN && !progress_of(best).lsn)
+	if (best->copy == LEASE_COPY_BROKEN && !best->committed.lsn &&
+	    (best->repaired || !best->lsn))
 		return false;
 	if (best->restored)
 		return logpos_is_before(progress_of(best), progress_of(stale));

@@ -302,7 +302,7 @@ Test(lease_choice, a_survivor_loses_to_a_stale_survivor_only_if_that_was_in_sync
 	cr_assert_eq(change.server, 2);
 }
 
-/* A repaired copy reports no position, but still what it knows to be committed. */
+/* In older versions a repaired copy reports no position, only what it knows to be committed. */
 static void starts_repaired(uint32_t id, uint64_t committed)
 {
 	struct lease_position *pos = starts(id, LEASE_COPY_SURVIVED, 0, committed);
@@ -332,6 +332,35 @@ Test(lease_choice, a_repaired_copy_wins_against_an_older_backup)
 	nodes[2].pos.copy = LEASE_COPY_BROKEN;
 	run(4000);
 	cr_assert_eq(change.server, 2);
+}
+
+Test(lease_choice, the_latest_repaired_copy_wins_against_a_backup_that_is_ahead_of_its_note)
+{
+	begin("123");
+	starts(1, LEASE_COPY_BROKEN, 50, 10)->repaired = true;
+	starts(2, LEASE_COPY_BROKEN, 150, 10)->repaired = true;
+	starts(3, LEASE_COPY_SURVIVED, 100, 10)->restored = true;
+	run(4000);
+	cr_assert_eq(change.server, 2);
+}
+
+Test(lease_choice, a_repaired_copy_loses_to_a_shorter_one_that_is_only_broken)
+{
+	begin("12");
+	starts(1, LEASE_COPY_BROKEN, 150, 10)->repaired = true;
+	starts(2, LEASE_COPY_BROKEN, 149, 10);
+	run(4000);
+	cr_assert_eq(change.server, 2);
+}
+
+Test(lease_choice, a_repaired_copy_without_its_note_does_not_lose_to_a_stale_one)
+{
+	begin("1");
+	starts(1, LEASE_COPY_BROKEN, 1, 0)->repaired = true;
+	starts(2, LEASE_COPY_WHOLE, 100, 99);
+	run(4000);
+	cr_assert(nodes[1].granted);
+	cr_assert_eq(change.server, 0);
 }
 
 Test(lease_choice, a_backup_loses_to_the_latest_stale_copy_even_if_that_is_broken)
@@ -413,7 +442,8 @@ Test(lease_choice, a_leader_whose_log_lacks_a_filesystem_serves_nothing)
 
 Test(lease_choice, histories_and_floors_on_the_wire)
 {
-	struct lease_position sent = { .committed = { 7, 8 }, .restored = true }, got = { 0 };
+	struct lease_position sent = { .committed = { 7, 8 }, .restored = true, .repaired = true },
+			      got = { 0 };
 	struct lease_floor floor = { 1, 2, { 3, 4 } }, *floors;
 	uint8_t buf[LEASE_FLOOR_LEN];
 	struct wire_blob b = lease_pack_histories(&sent, 1, buf);
@@ -422,7 +452,7 @@ Test(lease_choice, histories_and_floors_on_the_wire)
 	cr_assert_eq(lease_unpack_histories(&b, &got, 0), -EBADMSG);
 	cr_assert_eq(lease_unpack_histories(&b, &got, 1), 0);
 	cr_assert(got.committed.epoch == 7 && got.committed.lsn == 8);
-	cr_assert(got.restored && !got.unconfirmed && !got.was_in_sync);
+	cr_assert(got.restored && got.repaired && !got.unconfirmed && !got.was_in_sync);
 	b = lease_pack_floors(&floor, 1, buf);
 	cr_assert_eq(lease_unpack_floors(&b, &floors, &nr), 0);
 	cr_assert(nr == 1 && floors->fs == 1 && floors->epoch == 2);

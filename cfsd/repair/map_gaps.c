@@ -61,6 +61,30 @@ static int list_gaps(const struct fs_view *view, const struct inode *in,
 	return r < 0 ? r : add_without_holes(view, in, at, in->size, gaps);
 }
 
+/* If IN is hidden, takes the bytes that no snapshot reads out of RANGES. */
+static int drop_unused(const struct hidden_use *use, const struct inode *in,
+		       struct map_ranges *ranges)
+{
+	size_t at = hidden_use_first(use, in->ino);
+	MAP_RANGES(all);
+	int r = 0;
+
+	if (!(in->flags & INODE_HIDDEN))
+		return 0;
+	all = *ranges;
+	*ranges = (struct map_ranges){ 0 };
+	for (size_t i = 0; !r && i < all.nr && at < use->nr && use->v[at].ino == in->ino;) {
+		const struct used_range *used = &use->v[at];
+
+		r = add_range(ranges, MAX(all.v[i].off, used->off), MIN(all.v[i].end, used->end));
+		if (all.v[i].end < used->end)
+			i++;
+		else
+			at++;
+	}
+	return r;
+}
+
 /* ---- what the backing file lacks ---- */
 
 /* The recovery would take a short file for one whose last writes were not synced. */
@@ -199,7 +223,7 @@ static int widen(struct search *s, const struct map_ranges *gaps, const struct m
 
 /* The head tells how many bytes the lost rows had. The doubt grows until it explains them. */
 int map_gaps_find_lost(struct store *store, const struct inode *in, const struct map_survey *sv,
-		       struct map_ranges *lost)
+		       const struct hidden_use *use, struct map_ranges *lost)
 {
 	static const uint8_t zeros[BLOCK_SIZE];
 	const struct map_range doubts[] = { { 0, 0 },
@@ -216,16 +240,22 @@ int map_gaps_find_lost(struct store *store, const struct inode *in, const struct
 			    .lost = &absent };
 	int r = list_gaps(store_view(store), in, sv, &gaps);
 
+	/* Rows that the head misses may have been in the unused parts too. */
+	if (!r && !missed)
+		r = drop_unused(use, in, &gaps);
 	for (size_t i = 0; !r && i < gaps.nr; i++)
 		r = search_gap(&s, gaps.v[i]);
 	s.lost = lost;
 	if (absent.bytes == missed) {
 		*lost = absent;
 		absent.v = NULL;
-		return r < 0 ? r : s.has_damage;
+	} else {
+		for (size_t i = 0;
+		     !r && i < sizeof(doubts) / sizeof(doubts[0]) && (!i || lost->bytes < missed);
+		     i++)
+			r = widen(&s, &gaps, &absent, doubts[i]);
 	}
-	for (size_t i = 0;
-	     !r && i < sizeof(doubts) / sizeof(doubts[0]) && (!i || lost->bytes < missed); i++)
-		r = widen(&s, &gaps, &absent, doubts[i]);
+	if (!r)
+		r = drop_unused(use, in, lost);
 	return r < 0 ? r : s.has_damage;
 }

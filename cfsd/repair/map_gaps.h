@@ -6,6 +6,7 @@
 #ifndef CFS_CFSD_MAP_GAPS_H
 #define CFS_CFSD_MAP_GAPS_H
 
+#include "cfsd/repair/hidden_use.h"
 #include "cfsd/repair/map_survey.h"
 #include "cfsd/store/store.h"
 
@@ -23,9 +24,10 @@ struct map_ranges {
 /*
  * Adds to LOST the ranges that may have had rows. The rows of SV must be apart. Blocks that the
  * backing file lacks in spite of a checksum are marked as damaged instead, because another replica
- * may have them. Returns 1 if there are such blocks, 0 or -errno.
+ * may have them. Returns 1 if there are such blocks, 0 or -errno. A hidden inode can lose only
+ * the bytes in USE.
  */
 int map_gaps_find_lost(struct store *store, const struct inode *in, const struct map_survey *sv,
-		       struct map_ranges *lost);
+		       const struct hidden_use *use, struct map_ranges *lost);
 
 #endif

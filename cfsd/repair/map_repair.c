@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <sys/param.h>
 
 #include "cfsd/repair/map_gaps.h"
@@ -16,6 +17,7 @@ struct map_repair {
 	struct store *store;
 	struct fs_view view;
 	const char *fs_name;
+	struct hidden_use use; /* during each_file() */
 	bool was_exact, has_damage;
 };
 
@@ -114,7 +116,8 @@ static int cover_gaps(struct map_repair *mr, const struct inode *in, struct map_
 	const bool is_whole = sv->fits_head && (store_repair_has_whole_map(&mr->view, in->ino) ||
 						(mr->was_exact && sv->has_head));
 	MAP_RANGES(lost);
-	int r = is_whole && mr->was_exact ? 0 : map_gaps_find_lost(mr->store, in, sv, &lost);
+	int r = is_whole && mr->was_exact ? 0 :
+					    map_gaps_find_lost(mr->store, in, sv, &mr->use, &lost);
 
 	for (size_t i = 0; r >= 0 && !is_whole && i < lost.nr; i++)
 		r = ARRAY_ADD(sv->rows, sv->nr_rows, lost_row(lost.v[i].off, lost.v[i].end)) ?: 1;
@@ -156,7 +159,7 @@ static int check_copied_file(struct map_repair *mr, const struct inode *in)
 	if (!r)
 		r = settle_rows(&mr->view, &sv, in->size);
 	if (r >= 0)
-		r = map_gaps_find_lost(mr->store, in, &sv, &unused);
+		r = map_gaps_find_lost(mr->store, in, &sv, &mr->use, &unused);
 	if (r > 0)
 		log_loss(mr, in->ino);
 	return MIN(r, 0);
@@ -170,10 +173,12 @@ static int each_file(struct map_repair *mr,
 	VIEW_SCAN(s, &mr->view, KEY_INODE(0), VIEW_SAME_KIND);
 	struct inode in;
 
+	s.err = s.err ?: hidden_use_find(&mr->view, &mr->use);
 	while (view_next(&s))
 		if (!inode_decode(s.number, s.at.val, s.at.vlen, &in) && S_ISREG(in.mode) &&
 		    in.layout != INODE_INLINE)
 			s.err = fn(mr, &in);
+	free(mr->use.v);
 	return s.err;
 }
 

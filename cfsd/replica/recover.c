@@ -37,14 +37,15 @@ struct recovery {
 /* After the other replicas have given what they have. 1: synced changes may be missing. */
 static int finish_repair(struct store *s, const struct recovery *rec)
 {
-	int r = map_repair(s, rec->v->name, rec->spreads);
+	/* First, because the repair of the maps asks what the snapshots read. */
+	int r = store_mend(store_meta(s), snapshot_table_doubt);
 
+	if (!r)
+		r = map_repair(s, rec->v->name, rec->spreads);
 	if (!r)
 		r = remains_make_usable(s, rec->v->name);
 	if (!r)
 		r = store_repair_keys(store_meta(s));
-	if (!r)
-		r = store_mend(store_meta(s), snapshot_table_doubt);
 	if (!r)
 		r = store_reload(s);
 	return r < 0 ? r : !store_repair_is_exact(store_view(s)) || snapshot_table_has_any(store_view(s));

@@ -26,6 +26,11 @@ timeout 1200 "$sim" --seed 4779
 timeout 1200 "$sim" --seed 14822
 # A repaired replica has a later file under a name, from a primary whose clock is behind.
 timeout 1200 "$sim" --seed 17542
+# A repaired replica has more than a restored backup, but its note of what is committed is older.
+timeout 1200 "$sim" --seed 151465213
+# A repair meets bytes that no snapshot reads: a shadow's padding, and a removed file's first block.
+timeout 1200 "$sim" --seed 151477400
+timeout 1200 "$sim" --seed 151488350
 # A write changes a part of a block that only one replica has intact, and all lose power.
 timeout 1200 "$sim" --seed 672265864
 # A read of several pages waits for a tier that is down.

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <glob.h>
 #include <stdio.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "cfsd/repair/census.h"
@@ -20,6 +21,9 @@
 #include "fs/objects/map.h"
 #include "fs/objects/translate.h"
 #include "fs/ops/content.h"
+#include "fs/snapshot/capture.h"
+#include "fs/snapshot/overwrite.h"
+#include "fs/snapshot/snapshot_view.h"
 #include "tests/lib/fs_fixture.h"
 #include "tests/lib/tmpdir.h"
 
@@ -378,4 +382,110 @@ Test(map_repair, preallocated_space_stays_readable_if_the_map_is_proven)
 	refill();
 	repair();
 	cr_assert(!count_unreadable() && store_repair_is_exact(&keys));
+}
+
+/* ---- hidden inodes ---- */
+
+enum { TAIL = 100, SHORT_SIZE = 3 * PIECE - TAIL };
+
+static struct snapshot_table table;
+static struct fs_view live;
+static const struct snapshots snapshots = { &live, &table };
+static struct block_saver saver;
+
+static void commit_with_versions(void)
+{
+	BATCH_SCOPE(versions);
+
+	cr_assert_eq(capture_removed_files(&snapshots, store_position(f.store), &f.txn), 0);
+	cr_assert_eq(capture_keys(&snapshots, &f.txn.meta, &(size_t){ 0 }, &versions), 0);
+	cr_assert_eq(meta_commit(store_meta(f.store), &versions, false), 0);
+	cr_assert_eq(map_translate(&live, 1, &f.txn), 0);
+	fs_fixture_apply(&f);
+	txn_clear(&f.txn);
+	cr_assert_eq(store_settle(f.store), 0);
+}
+
+/* The snapshot reads two pieces from the removed file, and most of a third from a shadow. */
+static void hide_file(void)
+{
+	struct unsaved_row third = { INO, SHORT_SIZE, row_bits(0, 8, 12), 0 };
+	struct inode in = the_file();
+
+	live = *store_view(f.store);
+	live.has_maps = true;
+	live.fetch = fetch;
+	in.size = SHORT_SIZE;
+	inode_save(&f.txn, &in);
+	snapshot_table_add(&table, (struct snapshot){ .state = SNAPSHOT_READY,
+						      .next_ino = INO + 1,
+						      .name = "s" });
+	snapshot_table_put(&table, &f.txn.meta);
+	fs_fixture_apply(&f);
+	txn_clear(&f.txn);
+	cr_assert_eq(overwrite_save(&snapshots, &saver,
+				    &(struct unsaved){ .rows = &third, .nr_rows = 1 }, false,
+				    store_position(f.store), &f.txn),
+		     0);
+	commit_with_versions();
+	txn_punch(&f.txn, INO, SIZE / 2, SIZE / 2);
+	commit_with_versions();
+	txn_remove(&f.txn, INO);
+	commit_with_versions();
+}
+
+static uint64_t bytes_in_lost_rows(void)
+{
+	VIEW_SCAN(s, &keys, KEY_KIND(META_MAP_ROW), VIEW_SAME_KIND);
+	struct map_row row;
+	uint64_t bytes = 0;
+
+	while (view_next(&s)) {
+		cr_assert_eq(map_row_decode(&s.at, &row), 0);
+		bytes += row.kind == MAP_LOST ? row.end - row.off : 0;
+	}
+	return bytes;
+}
+
+/* The snapshot gives EIO for so many bytes and has all others, and no other byte counts as lost. */
+static void expect_repair_to_lose(uint64_t bytes)
+{
+	struct snapshot_view sv;
+	uint8_t block[BLOCK_SIZE];
+	uint64_t unreadable = 0;
+	struct inode in;
+
+	cr_assert_eq(map_repair(f.store, "test", true), 0);
+	cr_assert_eq(check(), 0);
+	snapshot_view_init(&sv, snapshots, snapshot_newest(&table));
+	cr_assert_eq(inode_load(&sv.view, INO, &in), 0);
+	for (size_t off = 0; off < SHORT_SIZE; off += BLOCK_SIZE) {
+		const size_t len = MIN(BLOCK_SIZE, SHORT_SIZE - off);
+		int r = content_read(&(struct op_env){ .view = &sv.view }, &in, block, len, off);
+
+		cr_assert(r == -EIO || (!r && !memcmp(block, expected + off, len)), "at %zu", off);
+		unreadable += r ? len : 0;
+	}
+	cr_assert_eq(unreadable, bytes);
+	cr_assert_eq(bytes_in_lost_rows(), bytes);
+}
+
+Test(map_repair, bytes_that_no_snapshot_reads_are_not_lost)
+{
+	hide_file();
+	expect_repair_to_lose(0);
+}
+
+Test(map_repair, a_snapshot_gives_no_zeros_for_lost_rows)
+{
+	hide_file();
+	lose_all("m");
+	expect_repair_to_lose(SHORT_SIZE - PIECE);
+}
+
+Test(map_repair, a_snapshot_gives_no_zeros_for_lost_maps)
+{
+	hide_file();
+	lose_all("nm");
+	expect_repair_to_lose(SHORT_SIZE - PIECE);
 }

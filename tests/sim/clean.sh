@@ -31,6 +31,8 @@ timeout 1200 "$sim" --seed 151465213
 # A repair meets bytes that no snapshot reads: a shadow's padding, and a removed file's first block.
 timeout 1200 "$sim" --seed 151477400
 timeout 1200 "$sim" --seed 151488350
+# A node restarts and discards its damaged metadata for a resync, whose source is then restored.
+timeout 1200 "$sim" --seed 39 --scenario crossed/manifest,old-backup
 # A write changes a part of a block that only one replica has intact, and all lose power.
 timeout 1200 "$sim" --seed 672265864
 # A read of several pages waits for a tier that is down.

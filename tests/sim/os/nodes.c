@@ -261,6 +261,7 @@ void node_boot(struct run *r, unsigned i, struct node *was)
 	disk_mount(n->disk);
 	if (was) {
 		n->p.boots = was->p.boots;
+		n->nr_resyncs = was->nr_resyncs;
 		n->p.doom = (struct doom){ was->next_steps, was->p.doom.end, n };
 	}
 	world_start(&r->sim.world, i + 1);

@@ -22,6 +22,7 @@ struct repl_peer {
 	   counts as in sync until the next epoch, whatever its state. */
 	uint64_t proposed_at;
 	uint64_t acked;
+	uint64_t answered_ms; /* when it last attached or acknowledged a record */
 	uint64_t deadline_ms; /* to make progress by; 0: nothing is expected of it */
 	uint64_t slow_until_ms; /* the deadline can be put off until then */
 };

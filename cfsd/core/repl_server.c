@@ -140,6 +140,7 @@ static void on_attach(struct repl *r, const struct repl_event *ev, struct repl_a
 		refuse(r, ev->node, ev->status, out);
 		return;
 	}
+	p->answered_ms = ev->now_ms;
 	tail = !(ev->flags & REPL_ATTACH_LOST) && repl_log_follows(r->log, ev->pos);
 	if ((!tail || may_lack_committed(r, ev)) && counts(r, p)) {
 		/* It may not touch its copy while it counts as one. */
@@ -189,6 +190,7 @@ static void on_ack(struct repl *r, const struct repl_event *ev)
 	if (repl_log_get(r->log, ev->pos.lsn) && !repl_log_has(r->log, ev->pos))
 		return;
 	p->acked = ev->pos.lsn;
+	p->answered_ms = ev->now_ms;
 	p->deadline_ms = 0;
 }
 
@@ -459,6 +461,12 @@ void repl_server_hand_over(struct repl *r, uint64_t now_ms, struct repl_actions 
 	size_t n = 0;
 
 	if (r->changing || now_ms < r->change_at_ms)
+		return;
+	/*
+	 * An idle server does not notice that a member has died. A handover to it would make the
+	 * living replicas stale. So the leader chooses instead, which knows who is alive.
+	 */
+	if (r->broken && server && now_ms >= peer_of(r, server)->answered_ms + r->conf.ack_ms)
 		return;
 	for (size_t i = 0; i < r->fs.nr_in_sync; i++) {
 		const struct repl_peer *p = peer_of(r, r->fs.in_sync[i]);

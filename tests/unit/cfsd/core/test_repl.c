@@ -456,6 +456,23 @@ Test(repl, broken_server_hands_over)
 	node_end(n);
 }
 
+Test(repl, broken_server_does_not_hand_over_to_a_silent_member)
+{
+	struct node *n = server_ab();
+
+	made(n);
+	ack(n, B, 11);
+	tick(n, 1000);
+	made(n);
+	step(n, (struct repl_event){ .type = REPL_EV_BROKEN });
+	tick(n, 100);
+	cr_assert_null(find(n, REPL_ACT_CHANGE, 0));
+	cr_assert_eq(repl_copy(n->r), LEASE_COPY_BROKEN, "this report makes the leader choose");
+	ack(n, B, 12);
+	cr_assert(changes_to(n, 2, "2"));
+	node_end(n);
+}
+
 /* ---- lost writes ---- */
 
 enum { SURVIVED = REPL_ATTACH_LOST | REPL_ATTACH_SURVIVED };

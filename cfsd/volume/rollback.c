@@ -194,6 +194,18 @@ static uint64_t committed_lsn_of(const struct msg_repl_attach_req *m)
 	return number && number <= m->pos.lsn ? m->pos.lsn - (number - 1) : 0;
 }
 
+/*
+ * A replica that has just started knows only from its stored note what is committed. If one record
+ * follows that position, it is the note itself, which changes no file.
+ */
+static bool is_ahead_only_by_note(const struct rollback *rb, const struct msg_repl_attach_req *m)
+{
+	uint64_t committed = committed_lsn_of(m);
+
+	return m->flags & REPL_ATTACH_UNCONFIRMED && committed && m->pos.lsn == committed + 1 &&
+	       committed == rb->confirmed.lsn;
+}
+
 void rollback_check_member(struct volume *v, uint32_t node, const struct msg_repl_attach_req *m)
 {
 	struct rollback *rb = &v->rollback;
@@ -204,7 +216,7 @@ void rollback_check_member(struct volume *v, uint32_t node, const struct msg_rep
 	if (!(m->flags & REPL_ATTACH_LOST) && config_fs_in_sync(repl_config(v->repl), node))
 		rollback_confirm(v, (struct wire_logpos){ .epoch = repl_epoch(v->repl) });
 	if (!(m->flags & REPL_ATTACH_SURVIVED) || !logpos_is_before(rb->confirmed, m->pos) ||
-	    repl_log_has(v->log, m->pos))
+	    repl_log_has(v->log, m->pos) || is_ahead_only_by_note(rb, m))
 		return;
 	log_warn("fs",
 		 "%s: %s has lost power, and has changes that this replica lacks; they are "

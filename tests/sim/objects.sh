@@ -20,3 +20,5 @@ timeout 1200 "$sim" --seeds "1-$((1 + seeds / 16))" --scenario objects+crossed/l
 timeout 1200 "$sim" --seed 151479570
 # Two replicas of an idle data volume break while the third node is dead. It returns empty.
 timeout 1200 "$sim" --seed 151487647
+# A restored replica lacks a deletion that is too recent for a note, and the status reports that.
+timeout 1200 "$sim" --seed 22 --scenario objects+restores-power/contents

@@ -33,6 +33,9 @@ void __wrap_file_service_config(struct file_service *svc, const struct config *c
 	__real_file_service_config(svc, c);
 	if (volume_find(svc, SIM_FS))
 		n->service = svc;
+	for (uint32_t i = 1; i < REPLICAS_MAX; i++)
+		if (volume_find(svc, CONFIG_VOLUME_BASE + i))
+			n->volume_services[i] = svc;
 }
 
 /* At some starts the filesystem is served as further ones are: on a thread of its own. */
@@ -41,6 +44,8 @@ int __wrap_lanes_new(const struct lanes_conf *conf, const struct file_service_ho
 {
 	struct lanes_conf c = *conf;
 
+	for (uint32_t i = 1; i < REPLICAS_MAX; i++)
+		((struct node *)os_self)->volume_services[i] = NULL;
 	/* A run reads too little to fill the product's cache of keys. */
 	c.service.cache_bytes = (size_t)1 << world_between(os_self->w, 8, 15);
 	if (world_chance(os_self->w, 200000)) {

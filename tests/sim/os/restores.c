@@ -5,6 +5,7 @@
  * who returns first. This file also takes the place of cluster/identity/origin.c.
  */
 #include <string.h>
+#include <sys/param.h>
 
 #include "cfsd/volume/volume.h"
 #include "cluster/identity/origin.h"
@@ -27,6 +28,7 @@ static struct restore {
 	bool by_files; /* so that the node can recognize it */
 	struct disk *backup;
 	uint64_t lsn; /* of the root filesystem in the backup */
+	uint64_t volume_lsns[REPLICAS_MAX]; /* and of each data volume */
 	size_t nr_calls; /* when more than that was committed */
 	uint64_t until_us; /* an fsync is waited for */
 } now;
@@ -110,6 +112,46 @@ void origin_claim(const char *dir)
 		own_dir(dir)->is_copy = false;
 }
 
+/* ---- data volumes ---- */
+
+/* NULL unless FS is a data volume whose primary runs. */
+static const struct volume *data_primary(struct run *r, const struct config_fs *fs)
+{
+	struct file_service *svc;
+
+	if (!fs->is_data || !r->sim.world.procs[fs->server].up)
+		return NULL;
+	svc = r->nodes[fs->server - 1]->volume_services[replica_index(fs->id)];
+	return svc ? volume_find(svc, fs->id) : NULL;
+}
+
+static void note_volume_positions(struct run *r)
+{
+	for (size_t i = 0; i < r->config->nr_fs; i++) {
+		const struct volume *v = data_primary(r, &r->config->fs[i]);
+
+		if (v)
+			now.volume_lsns[replica_index(v->fs)] = repl_position(v->repl).lsn;
+	}
+}
+
+/*
+ * A data volume has changed since the backup, but no such change is noted as committed yet. If the
+ * other nodes lose power now, the snapshot is served and the changes are lost (BACKUPS in cfsd(8)).
+ */
+static bool has_only_unnoted_changes(struct run *r)
+{
+	for (size_t i = 0; i < r->config->nr_fs; i++) {
+		const struct volume *v = data_primary(r, &r->config->fs[i]);
+		uint64_t backed_up = v ? now.volume_lsns[replica_index(v->fs)] : 0;
+
+		if (v && v->rollback.noted.lsn <= backed_up + 1 &&
+		    repl_position(v->repl).lsn > MAX(v->rollback.noted.lsn, backed_up))
+			return true;
+	}
+	return false;
+}
+
 /* ---- steps: each returns the milliseconds until the next one ---- */
 
 static int work(struct run *r)
@@ -171,6 +213,7 @@ static int change_epoch(struct run *r)
 
 static int note_position(struct run *r)
 {
+	note_volume_positions(r);
 	now.lsn = store_position(node_server(r)->store).lsn;
 	return work(r);
 }
@@ -222,6 +265,8 @@ static int restore(struct run *r)
 
 	if (!run_is_whole(r))
 		return NOT_YET;
+	if (r->scenario.power && !now.by_files && has_only_unnoted_changes(r))
+		r->has_hidden_restore = true;
 	for (unsigned i = 0; i < SIM_NODES; i++)
 		if (r->nodes[i] != n)
 			strike_other(r, r->nodes[i], together ? how : between(r, 0, 2));

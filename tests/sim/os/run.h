@@ -45,6 +45,7 @@ struct node {
 		struct store *store;
 		bool is_in_sync;
 	} replicas[REPLICAS_MAX]; /* the same by replica_index() */
+	struct file_service *volume_services[REPLICAS_MAX]; /* of the data volumes, while cfsd runs */
 	void (*ended)(struct node *n); /* by itself */
 };
 
@@ -165,6 +166,7 @@ struct run {
 	bool placed; /* all copies are wanted where they were at first */
 	bool has_lost; /* A tenure was voided, or a copy that lost writes is served: programs no longer know what is stored. */
 	bool has_doubted_snapshots; /* A repair of the metadata has met some, and so reports a loss. */
+	bool has_hidden_restore; /* a data volume's replica went back, and no note could show it */
 	bool over; /* programs end, nothing strikes any more */
 };
 

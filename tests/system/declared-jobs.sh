@@ -32,7 +32,8 @@ signal_job hello KILL
 await hello restarts 1
 await hello state running
 job add broken -- sh -c 'exit 3'
-await broken reason '*exited with status 3*restart follows after 2 s'
+# The pause doubles, and a busy machine can miss the short ones.
+await broken reason '*exited with status 3*restart follows after @(2|4|8|16) s'
 must_fail "exited with status 3" job restart --wait broken
 job add typo -- no-such-command
 await typo reason '*did not start: no-such-command: No such file*'

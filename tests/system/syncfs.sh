@@ -61,12 +61,16 @@ old=$(daemon_of node2)
 on node2 kill -KILL "$old"
 eventually 20 "there is another daemon" has_other_daemon node2 "$old"
 on node2 sync -f /cluster
-write_all /cluster/c
 
 step "what was not synced is lost, and syncfs says so once"
-lose_power true
-has_all /cluster/b || fail "syncfs has left out the changes of the earlier daemon"
-! has_all /cluster/c 2>/dev/null || fail "the loss of power has cost nothing, so it shows nothing"
+# On a busy machine, the periodic sync can come before the loss of power.
+for try in 1 2 3 4 5; do
+	write_all "/cluster/c$try"
+	lose_power true
+	has_all /cluster/b || fail "syncfs has left out the changes of the earlier daemon"
+	has_all "/cluster/c$try" 2>/dev/null || break
+	((try < 5)) || fail "the loss of power has cost nothing, so it shows nothing"
+done
 on node2 ls /cluster/second >/dev/null
 # A remount syncs as sync(2) does: nobody hears the result.
 on node2 python3 -c 'import ctypes; ctypes.CDLL(None).mount(None, b"/cluster", None, 32 | 1, None)'

@@ -38,7 +38,7 @@ check 'cfs run --restart sh -c "echo once; kill \$\$" & wait $! 2>/dev/null; ech
 check 'cfs run --restart yes | head -n 1; echo ${PIPESTATUS[0]}' "y 141"
 check 'cfs run --restart --pid sh -c "trap \"exit 1\" TERM; echo once; >ready; sleep 1000 & wait" 2>/dev/null &
 	until [[ -e ready && $(readlink /proc/$!/exe) == *stub ]]; do sleep 0.1; done; kill $!; wait $!; echo $?' "once 1"
-check '{ until [[ -e typing ]]; do sleep 0.1; done; printf "\\3"; } |
+check '{ until [[ -s typing ]]; do sleep 0.1; done; printf "\\3"; } |
 	SHELL=/bin/sh script -qc "exec cfs run --restart sh -c \"trap \\\"exit 1\\\" INT; echo once >>typing; while :; do sleep 0.1; done\"" /dev/null >/dev/null
 	cat typing' once
 check 'cfs run --restart=100 false 2>pause & until grep -qs "in 2 s" pause; do sleep 0.1; done

@@ -245,7 +245,7 @@ static void check_status(struct run *r)
 	excused = (r->config->fs[0].stale_epoch ? LOSS_STALE : 0) | (r->has_doubted_snapshots ? LOSS_METADATA : 0);
 	for (size_t i = 0; i < r->config->nr_fs; i++)
 		excused |= r->config->fs[i].is_data && r->config->fs[i].stale_epoch ? LOSS_STALE : 0;
-	excused |= r->has_hidden_restore ? LOSS_RESTORED : 0;
+	excused |= st.has_unexplained_restore ? 0 : LOSS_RESTORED;
 	if (st.has_loss && (!st.loss_causes || st.loss_causes & ~excused))
 		sim_fail(&r->sim, "a loss is reported, and nothing was lost");
 }

@@ -136,10 +136,11 @@ static void note_volume_positions(struct run *r)
 }
 
 /*
- * A data volume has changed since the backup, but no such change is noted as committed yet. If the
- * other nodes lose power now, the snapshot is served and the changes are lost (BACKUPS in cfsd(8)).
+ * Marks each data volume that has changed since the backup, if no such change is noted as committed
+ * yet. If the other nodes lose power now, the snapshot is served and the changes are lost (BACKUPS
+ * in cfsd(8)).
  */
-static bool has_only_unnoted_changes(struct run *r)
+static void mark_hidden_restores(struct run *r)
 {
 	for (size_t i = 0; i < r->config->nr_fs; i++) {
 		const struct volume *v = data_primary(r, &r->config->fs[i]);
@@ -147,9 +148,8 @@ static bool has_only_unnoted_changes(struct run *r)
 
 		if (v && v->rollback.noted.lsn <= backed_up + 1 &&
 		    repl_position(v->repl).lsn > MAX(v->rollback.noted.lsn, backed_up))
-			return true;
+			r->has_hidden_restore[replica_index(v->fs)] = true;
 	}
-	return false;
 }
 
 /* ---- steps: each returns the milliseconds until the next one ---- */
@@ -265,8 +265,8 @@ static int restore(struct run *r)
 
 	if (!run_is_whole(r))
 		return NOT_YET;
-	if (r->scenario.power && !now.by_files && has_only_unnoted_changes(r))
-		r->has_hidden_restore = true;
+	if (r->scenario.power && !now.by_files)
+		mark_hidden_restores(r);
 	for (unsigned i = 0; i < SIM_NODES; i++)
 		if (r->nodes[i] != n)
 			strike_other(r, r->nodes[i], together ? how : between(r, 0, 2));

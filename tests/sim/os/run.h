@@ -166,7 +166,7 @@ struct run {
 	bool placed; /* all copies are wanted where they were at first */
 	bool has_lost; /* A tenure was voided, or a copy that lost writes is served: programs no longer know what is stored. */
 	bool has_doubted_snapshots; /* A repair of the metadata has met some, and so reports a loss. */
-	bool has_hidden_restore; /* a data volume's replica went back, and no note could show it */
+	bool has_hidden_restore[REPLICAS_MAX]; /* by replica_index(): it went back, and no note could show it */
 	bool over; /* programs end, nothing strikes any more */
 };
 

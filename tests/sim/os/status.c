@@ -64,8 +64,14 @@ static int control_scrub(struct run *r, size_t index, enum scrub_action action, 
 static int ask_filesystem(struct run *r, size_t index, struct status *st)
 {
 	const struct msg_damage_stat_req req = { r->config->fs[index].id };
-	int err = control_scrub(r, index, SCRUB_QUERY, st);
+	unsigned earlier_causes = st->loss_causes;
+	int err;
 
+	st->loss_causes = 0;
+	err = control_scrub(r, index, SCRUB_QUERY, st);
+	if (st->loss_causes & LOSS_RESTORED && !r->has_hidden_restore[replica_index(req.fs)])
+		st->has_unexplained_restore = true;
+	st->loss_causes |= earlier_causes;
 	for (uint32_t node = 1; node <= SIM_NODES && !err; node++)
 		if (config_fs_is_member(&r->config->fs[index], node))
 			err = console_call(r, node, MSG_damage_stat, &req, take_damage, st);

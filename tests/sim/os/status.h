@@ -8,6 +8,7 @@
 struct status {
 	bool has_loss; /* one is reported, and not acknowledged */
 	unsigned loss_causes;
+	bool has_unexplained_restore; /* LOSS_RESTORED, of a filesystem without a hidden restore */
 	uint64_t loss_number; /* of the last filesystem */
 	bool is_unreadable; /* a part of the primary's replica */
 	uint64_t nr_repaired, nr_damaged; /* blocks, of all replicas together */

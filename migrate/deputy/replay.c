@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "common/cleanup.h"
+#include "migrate/deputy/stdio.h"
 
 void replay_init(struct replay *r, int fd)
 {
@@ -42,7 +43,7 @@ ssize_t replay_read(struct replay *r, int fd, void *buf, size_t size)
 		r->pos += size;
 		return (ssize_t)size;
 	}
-	n = read(fd, buf, size);
+	n = stdio_read(fd, buf, size);
 	if (n > 0 && r->mode == REPLAY_COPY)
 		record(r, buf, (size_t)n);
 	return n;

@@ -4,12 +4,39 @@
 #include <errno.h>
 #include <limits.h>
 #include <poll.h>
+#include <signal.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/stat.h>
+#include <sys/time.h>
 #include <unistd.h>
 
 #include "migrate/job/stream_cut.h"
+
+#define BLOCK_MAX_US 100000
+
+static void on_alarm(int signo)
+{
+	(void)signo;
+}
+
+/* Interrupts system calls every US microseconds; 0 ends that. */
+static void interrupt_every(int us)
+{
+	if (us)
+		sigaction(SIGALRM, &(struct sigaction){ .sa_handler = on_alarm }, NULL);
+	setitimer(ITIMER_REAL, &(struct itimerval){ { 0, us }, { 0, us } }, NULL);
+}
+
+ssize_t stdio_read(int fd, void *buf, size_t size)
+{
+	ssize_t n;
+
+	interrupt_every(lseek(fd, 0, SEEK_CUR) < 0 ? BLOCK_MAX_US : 0);
+	n = read(fd, buf, size);
+	interrupt_every(0);
+	return n;
+}
 
 int stdio_poll_init(uv_loop_t *loop, uv_poll_t *poll, int fd, uint32_t events)
 {
@@ -48,7 +75,7 @@ static void give_up(struct stdio_output *o, int err)
 	o->pos = o->len = 0;
 }
 
-/* A pipe that says it is ready takes PIPE_BUF bytes without blocking. False: it is not ready. */
+/* False: the stream is not ready. A ready one still blocks if another writer takes the room first. */
 static bool push(struct stdio_output *o)
 {
 	while (stdio_output_is_busy(o)) {
@@ -58,10 +85,12 @@ static bool push(struct stdio_output *o)
 
 		if (poll(&p, 1, 0) <= 0)
 			return false;
+		interrupt_every(o->is_file ? 0 : BLOCK_MAX_US);
 		n = write(o->fd, o->buf + o->pos, o->is_file ? left : stream_cut(o->buf + o->pos, left, PIPE_BUF));
-		if (n < 0 && errno == EAGAIN)
+		interrupt_every(0);
+		if (n < 0 && (errno == EAGAIN || errno == EINTR))
 			return false;
-		if (n < 0 && errno != EINTR)
+		if (n < 0)
 			give_up(o, errno);
 		if (n > 0) {
 			o->pos += (size_t)n;

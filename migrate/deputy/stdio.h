@@ -16,6 +16,8 @@
 /* As uv_poll_init(), for EVENTS (EPOLLIN, EPOLLOUT) of FD, which stays as it is; start it with UV_READABLE. -EPERM: a plain file,
    which is always ready. */
 int stdio_poll_init(uv_loop_t *loop, uv_poll_t *poll, int fd, uint32_t events);
+/* As read(2), but fails with EINTR if another reader has taken the input. Uses SIGALRM, as output does. */
+ssize_t stdio_read(int fd, void *buf, size_t size);
 
 struct stdio_output {
 	int fd; /* -1: none; a job that writes to the stream finds it closed */

@@ -104,7 +104,7 @@ void terminal_look(struct terminal *t)
 /* The end of the input is a character of the job's terminal, too. */
 static ssize_t read_typed(const struct terminal *t, char *buf, size_t size)
 {
-	ssize_t n = read(t->conf.tty, buf, size);
+	ssize_t n = stdio_read(t->conf.tty, buf, size);
 	struct termios now;
 
 	if (n == 0 && !t->conf.plain && tcgetattr(t->conf.tty, &now) == 0)

@@ -1,11 +1,21 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Where relayed output is split. A packet socket shows each write(2) of the deputy. */
+/*
+ * Where relayed output is split: a packet socket shows each write(2) of the deputy. And that a
+ * shared stream does not block the deputy.
+ */
 #include <criterion/criterion.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <pty.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/wait.h>
 #include <unistd.h>
+#include <utmp.h>
 
+#include "migrate/deputy/replay.h"
 #include "migrate/deputy/stdio.h"
+#include "migrate/deputy/terminal.h"
 #include "migrate/job/stream_cut.h"
 
 enum { RECORD = 101, RECORDS = 100, PER_WRITE = PIPE_BUF / RECORD * RECORD };
@@ -67,4 +77,67 @@ Test(stdio, a_packet_of_the_job_ends_with_a_line)
 	buf[0] = '\n';
 	cr_expect_eq(stream_cut(buf, sizeof(buf), JOB_STREAM_CHUNK), JOB_STREAM_CHUNK,
 		     "a long line must not make packets small");
+}
+
+/* A process in the foreground of the terminal. It ends when MASTER is closed. */
+static pid_t start_in_foreground(int master, int slave)
+{
+	const pid_t pid = fork();
+	char c;
+
+	if (pid == 0) {
+		close(master);
+		if (login_tty(slave) == 0 && write(STDOUT_FILENO, ".", 1) == 1)
+			poll(&(struct pollfd){ .fd = STDIN_FILENO }, 1, -1);
+		_exit(0);
+	}
+	cr_assert_eq(read(master, &c, 1), 1);
+	return pid;
+}
+
+Test(stdio, two_readers_of_a_terminal_wake_for_one_line, .timeout = 60)
+{
+	struct terminal_conf conf = { .loop = uv_default_loop() };
+	struct pollfd inputs[2] = { { .events = POLLIN }, { .events = POLLIN } };
+	static struct terminal *terminals[2];
+	int master;
+
+	cr_assert_eq(openpty(&master, &conf.tty, NULL, NULL, NULL), 0);
+	conf.member = start_in_foreground(master, conf.tty);
+	for (int i = 0; i < 2; i++) {
+		cr_assert_eq(terminal_new(&conf, &terminals[i], &inputs[i].fd), 0);
+		terminal_look(terminals[i]);
+	}
+	cr_assert_eq(write(master, "fg\n", 3), 3);
+	cr_assert_eq(poll(&(struct pollfd){ conf.tty, POLLIN, 0 }, 1, -1), 1);
+	uv_run(conf.loop, UV_RUN_ONCE);
+	cr_expect_eq(poll(inputs, 2, 0), 1);
+	cr_expect_not(fcntl(conf.tty, F_GETFL) & O_NONBLOCK);
+	close(master);
+	waitpid(conf.member, NULL, 0);
+}
+
+Test(stdio, another_reader_has_emptied_the_pipe, .timeout = 60)
+{
+	struct replay replay = { 0 };
+	int ends[2];
+	char c;
+
+	cr_assert_eq(pipe(ends), 0);
+	cr_expect(replay_read(&replay, ends[0], &c, 1) < 0 && errno == EINTR);
+}
+
+Test(stdio, a_terminal_has_room_for_a_part_of_a_write, .timeout = 60)
+{
+	static struct stdio_output out;
+	char sent[RECORD * RECORDS];
+	int master, slave;
+
+	fill(sent, sizeof(sent), '\n');
+	cr_assert_eq(openpty(&master, &slave, NULL, NULL, NULL), 0);
+	stdio_output_init(&out, uv_default_loop(), slave, NULL, NULL);
+	for (int i = 0; i < 1000 && !stdio_output_is_busy(&out); i++)
+		stdio_output_put(&out, out.off, &(struct wire_blob){ sent, sizeof(sent) });
+	cr_expect(stdio_output_is_busy(&out));
+	cr_expect_eq(out.error, 0);
 }

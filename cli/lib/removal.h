@@ -10,9 +10,9 @@
  * that its death is noticed, that others take over. Says on stderr why it cannot be done. The exit status of the verb.
  */
 int cli_remove_node(const char *verb, const struct cli_node *n, uint32_t id, const char *name);
-/* Shows QUESTION, which may be empty, on the terminal, and wants WORD typed. False after saying why. */
-bool cli_confirm(const char *verb, const char *question, const char *word);
 /* The same for the node that a user calls NAME, which must not be this machine. It reports success too. */
 int cli_remove_other(const char *verb, const char *name);
+/* Shows QUESTION, which may be empty, on the terminal, and wants WORD typed. False after saying why. */
+bool cli_confirm(const char *verb, const char *question, const char *word);
 
 #endif

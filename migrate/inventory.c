@@ -7,6 +7,7 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "common/boot.h"
 #include "common/cleanup.h"
 #include "common/encoding/json.h"
 #include "common/escape.h"
@@ -72,22 +73,43 @@ static json_t *home_of(pid_t pid)
 	return json_string("");
 }
 
-static json_int_t oldest_child_start(pid_t pid)
+struct children {
+	json_int_t oldest_start;
+	bool are_busy;
+};
+
+/* A loop that polls stays below these: 1 s of processor time, and 1 % of its age. */
+static bool is_busy(const struct tree_proc *p)
+{
+	const uint64_t run_ms = tree_process_run_ns(p->pid) / 1000000;
+	const uint64_t start_ms = p->start * 1000 / (uint64_t)sysconf(_SC_CLK_TCK);
+
+	return run_ms >= 1000 && start_ms + run_ms * 100 >= boot_time_ms();
+}
+
+static struct children children_of(pid_t pid)
 {
 	_cleanup_tree_ struct tree tree = { 0 };
-	uint64_t start = 0;
+	struct children all = { 0 };
 
 	tree_read(&tree, pid);
-	for (size_t i = 1; i < tree.nr; i++)
-		if (tree.procs[i].state != 'Z' && (!start || tree.procs[i].start < start))
-			start = tree.procs[i].start;
-	return (json_int_t)start;
+	for (size_t i = 1; i < tree.nr; i++) {
+		const struct tree_proc *p = &tree.procs[i];
+
+		if (p->state == 'Z')
+			continue;
+		if (!all.oldest_start || (json_int_t)p->start < all.oldest_start)
+			all.oldest_start = (json_int_t)p->start;
+		all.are_busy |= is_busy(p);
+	}
+	return all;
 }
 
 static void add(struct service *svc, json_t *list, const struct location *at,
 		const struct proc_status *st, const char *kind)
 {
 	_cleanup_free_ char *command = load_line(at->pid, "comm");
+	const struct children children = children_of(at->pid);
 	const struct guest *g = at->guest;
 	const json_int_t parent = g ? 0 : route_cpid(svc, &(struct location){ st->ppid });
 	const char *restart = !g || !guest_is_supervised(g) ? "no" :
@@ -96,14 +118,15 @@ static void add(struct service *svc, json_t *list, const struct location *at,
 
 	if (command)
 		json_array_append_new(list,
-				      json_pack("{sI sI sI ss ss ss sb sb so sI}", "pid",
+				      json_pack("{sI sI sI ss ss ss sb sb so sI sb}", "pid",
 						(json_int_t)route_cpid(svc, at), "parent", parent,
 						"uid", (json_int_t)st->uid[PROC_ID_REAL], "command",
 						ESCAPED_PATH(command), "kind", kind, "restart",
 						restart, "detached", !g && detached_is_job(at->pid),
 						"agent", is_agent(at->pid, command), "home",
 						home_of(at->pid), "child_start",
-						oldest_child_start(at->pid)));
+						children.oldest_start, "busy_child",
+						children.are_busy));
 }
 
 /* A job has more than one root if a process has outlived its parent. It stays if the job leaves. */

@@ -11,6 +11,7 @@
  *   detached      true for the first process of a job of nohup, setsid, tmux or screen
  *   agent         true for a process that keeps keys or connections for its user's other processes
  *   child_start   when its oldest living child started, in clock ticks since boot; 0 without one
+ *   busy_child    true if one of its living children computes
  *   home          its variable HOME; "" if that is not known
  */
 #ifndef CFS_MIGRATE_INVENTORY_H

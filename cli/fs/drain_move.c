@@ -92,13 +92,16 @@ static void move_one(struct drain *d, json_t *process, const char *position)
 
 /*
  * A job that has moved finds the children of those that follow it, but not of earlier ones. A job
- * that waits has no children, or ones such as sleep that are younger than what it waits for.
+ * that waits has no children, or idle ones such as sleep, mostly younger than what it waits for.
  */
 static bool moves_before(const json_t *a, const json_t *b)
 {
 	const json_int_t start_a = field_integer(a, "child_start"),
 			 start_b = field_integer(b, "child_start");
+	const bool is_b_busy = json_is_true(json_object_get(b, "busy_child"));
 
+	if (json_is_true(json_object_get(a, "busy_child")) != is_b_busy)
+		return is_b_busy;
 	/* An older node reports no start, and lists this dependency only for waiters. */
 	if (start_a == start_b)
 		return drain_depends_on(a, "pids") && !drain_depends_on(b, "pids");

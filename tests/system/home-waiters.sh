@@ -1,12 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
-# The children of a moved job have no stubs. A move is refused or warns if a process that stays has
-# one in its arguments, and a drain moves waiters first.
+# The children of a moved job have no stubs. A move is refused or warns if a process that stays
+# refers to one, and a drain moves waiters first.
 # shellcheck disable=SC2016 # for the nodes' shells
 . "$(dirname "$0")/../lib/functions.sh"
 requires_lab
 requires_program pgrep
+requires_program pidwait
 trap lab_cleanup EXIT
 
 start() # UID COMMAND...: prints its pid
@@ -52,10 +53,25 @@ stop "$own"
 on node1 globalview pgrep -fx "sh simulate" >/dev/null || fail "globalview does not find the child"
 end_job node2
 
-step "one with a child's pid in its arguments prevents the move, whatever its program is"
+step "a number that only equals a child's pid is no obstacle"
 start_job
-script indirect '. ./by-pid'
-for waiter in "tail --pid=$child -f /dev/null" "sh by-pid $child" "sh indirect $child"; do
+script count 'until [ -e "step$1" ]; do sleep 1; done'
+other=$(start 1500 sh count "$child")
+on node1 cfs migrate --dry-run "$job" node2 >/dev/null
+stop "$other"
+other=$(start 1500 sleep "$child")
+own=$(start 1500 sh -c "sleep $child; :")
+eventually 10 "both sleep" on node1 sh -c '[ "$(pgrep -c -r S -fx "sleep $0")" = 2 ]' "$child"
+says "" "$job" node2
+stop "$other"
+stop "$own"
+end_job node2
+
+step "one that will use a child's pid from its arguments prevents the move"
+start_job
+script watchdog 'cd /; sleep 1h; kill $1'
+for waiter in "tail --pid=$child -f /dev/null" "sh by-pid $child" "sh -e /cluster/w/by-pid $child" \
+	"sh watchdog $child" "bash watchdog $child"; do
 	# shellcheck disable=SC2086 # a command with its arguments
 	other=$(start 1500 $waiter)
 	for flag in --dry-run --; do
@@ -64,13 +80,35 @@ for waiter in "tail --pid=$child -f /dev/null" "sh by-pid $child" "sh indirect $
 	stop "$other"
 done
 
+# The process $other must get a warning, and end although the child still runs.
+stops_too_early()
+{
+	on node1 kill -0 "$other" || fail "the waiter does not wait"
+	says "*process $other stays and can no longer follow its child $child:*" "$job" node2
+	eventually 10 "the waiter ends" on node1 test ! -e "/proc/$other/exe"
+	on node2 pgrep -fx "sh simulate" >/dev/null || fail "the child has ended"
+	end_job node2
+}
+
 step "another user's process only brings a warning, and stops waiting too early"
-other=$(start 1501 sh -c 'while grep -qs simulate /proc/$0/cmdline; do sleep 0.2; done; : >early' "$child")
-on node1 test ! -e /cluster/w/early || fail "the waiter does not wait"
-says "*another user's process $other can no longer follow its child $child:*" "$job" node2
-eventually 10 "the waiter goes on" on node1 test -e /cluster/w/early
-on node2 pgrep -fx "sh simulate" >/dev/null || fail "the child has ended"
-end_job node2
+script by-proc 'while grep -qs simulate /proc/$1/cmdline; do sleep 0.2; done'
+other=$(start 1501 sh by-proc "$child")
+stops_too_early
+
+step "so does one whose use of the pid is not known"
+start_job
+script indirect '. ./by-proc'
+other=$(start 1500 sh indirect "$child")
+stops_too_early
+
+step "and one that has found the child by its name or its pid file, and holds a pidfd"
+for option in '--full=^sh simulate' --pidfile=child.pid; do
+	start_job
+	script child.pid "$child"
+	other=$(start 1500 pidwait "${option%=*}" "${option#*=}")
+	eventually 10 "it waits" on node1 sh -c 'grep -qsx "Pid:.$1" /proc/$0/fdinfo/*' "$other" "$child"
+	stops_too_early
+done
 
 step "a drain moves the waiters first"
 script older 'until pgrep -fx "sh simulate" >/dev/null; do sleep 0.2; done; . ./by-name'
@@ -94,3 +132,19 @@ sleep 2
 has_results "" || fail "a waiter has gone on: $(on node2 cat /cluster/w/results)"
 on node2 touch /cluster/w/end
 eventually 10 "all go on when the children have ended" has_results "literal end name end name end pid end"
+
+step "also a waiter with an older child, if it waits for a process that computes"
+on node1 sh -c 'cd /cluster/w; : >results; mkdir -m 777 busy'
+script by-file 'until [ -s busy/pid ]; do sleep 0.2; done
+	while kill -0 $(cat busy/pid) 2>/dev/null; do sleep 0.2; done; echo file $(ls busy/end)'
+script compute 'echo $$ >busy/pid
+	while read -r line </proc/$$/stat; set -- $line; [ $((${14} + ${15})) -lt 200 ]; do :; done
+	: >busy/warm; until [ -e busy/end ]; do sleep 0.2; done'
+other=$(start 1500 sh -c 'sh by-file; :')
+eventually 10 "its child runs" on node1 pgrep -P "$other" >/dev/null
+start 1500 sh -c 'sh compute; :' >/dev/null
+eventually 100 "the job has computed" on node1 test -e /cluster/w/busy/warm
+said=$(on node1 cfs drain --detached node1)
+grep -q "$((1 << 22 | other)) .* has moved to .*(1 of 2)" <<<"$said" || fail "the drain said: $said"
+on node2 touch /cluster/w/busy/end
+eventually 10 "the waiter goes on when the child has ended" has_results "file busy/end"

@@ -187,10 +187,9 @@ static void check_older_target(struct source *s, const struct pids_survey *named
 				    service_node_name(s->svc, s->p.target), e->pid);
 }
 
-/* Another user must not be able to prevent the move. */
 static void check_waiters(struct source *s, const struct pids_survey *survey)
 {
-	const struct tree_waiters *own = &survey->own_waiters, *other = &survey->other_waiters;
+	const struct tree_waiters *own = &survey->blockers, *other = &survey->followers;
 
 	if (own->nr > 1 || (own->nr && !s->p.waiter_leaves))
 		source_fail(s, -EOPNOTSUPP,
@@ -200,8 +199,8 @@ static void check_waiters(struct source *s, const struct pids_survey *survey)
 			    own->pid, own->child, own->pid);
 	if (other->nr)
 		source_warn(s,
-			    "another user's process %d can no longer follow its child %d: "
-			    "tell that user to find the child with globalview ps",
+			    "process %d stays and can no longer follow its child %d: "
+			    "if it waits for that child, run it again under globalview",
 			    other->pid, other->child);
 }
 

@@ -2,8 +2,13 @@
 #include "migrate/pids/daemon/pids_survey.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <regex.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
 
 #include "common/cleanup.h"
 #include "common/file.h"
@@ -13,7 +18,12 @@
 #include "migrate/process/own_programs.h"
 #include "migrate/process/rights.h"
 
-enum { ARGS_MAX = 16384 };
+/* Words that take a pid. They decide between a refusal and a warning (docs/design/pids.md). */
+#define PID_WORDS \
+	"\\<(kill|ps|pidfd_open|pid_exists|psutil.Process|start-stop-daemon)\\>|--pid\\>|/proc/" \
+	"[${]"
+
+enum { ARGS_MAX = 16384, SCRIPT_MAX = 128 << 10 };
 
 struct reading {
 	uv_work_t work;
@@ -23,8 +33,10 @@ struct reading {
 	struct tree tree;
 	struct pids_survey *survey;
 	void (*done)(struct source *s);
+	int script_dir;
+	const char *script_name;
 	size_t args_len;
-	char args[ARGS_MAX], parent_args[ARGS_MAX];
+	char args[ARGS_MAX], script[SCRIPT_MAX];
 };
 
 /* [worker] Reads the arguments of PID, and adds the numbers in them to NUMBERS. */
@@ -53,26 +65,116 @@ static pid_t child_named_by(struct reading *r, const struct tree_proc *p)
 	return 0;
 }
 
-/* [worker] Does PARENT have the arguments that were read last, as the parent of a subshell does? */
-static bool has_same_arguments(struct reading *r, pid_t parent)
+/* [worker] A child of the tree for which P holds a pidfd, as pidwait does, or 0. */
+static pid_t child_held_by(const struct reading *r, const struct tree_proc *p)
 {
-	const size_t len = text_file_read(PROC_PATH("%d/cmdline", parent), r->parent_args,
-					  sizeof(r->parent_args));
+	_cleanup_dir_ DIR *fds = file_open_dir(PROC_PATH("%d/fd", p->pid));
+	char link[PROC_PATH_SIZE];
+	struct tree_proc child;
 
-	return len == r->args_len && !memcmp(r->args, r->parent_args, len);
+	DIR_FOREACH_NUMBER(fds, fd) {
+		pid_t pid;
+
+		if (!text_file_read_link(PROC_PATH("%d/fd/%d", p->pid, fd), link, sizeof(link)) ||
+		    !strstr(link, "pidfd"))
+			continue;
+		pid = (pid_t)text_file_number(PROC_PATH("%d/fdinfo/%d", p->pid, fd), "Pid:", 10);
+		/* An older holder, such as systemd or D-Bus, only keeps track of its clients. */
+		if (pid != r->root && tree_has(&r->tree, pid) && !tree_proc_read(pid, &child) &&
+		    child.start <= p->start)
+			return child.nspid;
+	}
+	return 0;
+}
+
+/* [worker] Does PID or one of its descendants sleep for SECONDS? Then that number is no pid. */
+static bool sleeps_for(pid_t pid, time_t seconds)
+{
+	_cleanup_tree_ struct tree tree = { 0 };
+
+	tree_read(&tree, pid);
+	for (size_t i = 0; i < tree.nr; i++) {
+		const pid_t each = tree.procs[i].pid;
+		const struct thread_call call = tree_thread_call(each, each);
+		struct timespec span;
+		const struct iovec ours = { &span, sizeof(span) },
+				   theirs = { (void *)(uintptr_t)call.args[2], sizeof(span) };
+
+		if (call.nr == SYS_clock_nanosleep &&
+		    process_vm_readv(each, &ours, 1, &theirs, 1, 0) == sizeof(span) &&
+		    span.tv_sec == seconds)
+			return true;
+	}
+	return false;
+}
+
+/* TEXT may contain NULs. Without memory the answer is yes, which is the safe one. */
+static bool has_pid_word(const char *text, size_t len)
+{
+	regex_t words;
+	int r = REG_NOMATCH;
+
+	if (regcomp(&words, PID_WORDS, REG_EXTENDED | REG_NOSUB))
+		return true;
+	for (size_t at = 0; at < len && r == REG_NOMATCH; at += strlen(text + at) + 1)
+		r = regexec(&words, text + at, 0, NULL, 0);
+	regfree(&words);
+	return r != REG_NOMATCH;
+}
+
+/* [worker] With the user's rights. Only a regular file is opened, since that has no effect. */
+static int search_script(void *ctx)
+{
+	struct reading *r = ctx;
+	_cleanup_close_ int at = openat(r->script_dir, r->script_name, O_PATH | O_CLOEXEC);
+	struct stat st;
+
+	return !fstat(at, &st) && S_ISREG(st.st_mode) && st.st_size &&
+	       has_pid_word(r->script, text_file_read(FD_PATH(at), r->script, sizeof(r->script)));
+}
+
+/* [worker] DIR is an entry of /proc/PID. */
+static bool script_has_pid_word(struct reading *r, pid_t pid, const char *dir, const char *name)
+{
+	_cleanup_close_ int fd = open(PROC_PATH("%d/%s", pid, dir), O_PATH | O_CLOEXEC);
+	struct rights user;
+
+	r->script_dir = fd;
+	r->script_name = name + strspn(name, "/");
+	return !rights_of_user(pid, &user) && rights_use(&user, search_script, r) > 0;
+}
+
+/* [worker] A shell may have changed its directory, but keeps its script open, at 255 or 10. */
+static bool takes_pids(struct reading *r, pid_t pid)
+{
+	const char *name = r->args, *end = r->args + r->args_len;
+
+	do
+		name += strlen(name) + 1;
+	while (name < end && *name == '-');
+	return has_pid_word(r->args, r->args_len) ||
+	       (name < end && script_has_pid_word(r, pid, *name == '/' ? "root" : "cwd", name)) ||
+	       script_has_pid_word(r, pid, "fd", "255") || script_has_pid_word(r, pid, "fd", "10");
 }
 
 /* [worker] A waiter's child moves with it, so only the parent counts. */
+static void add_waiter(struct tree_waiters *w, const struct tree_proc *p, pid_t child)
+{
+	if (child && (!w->nr || tree_parent(p->pid) != w->pid))
+		*w = (struct tree_waiters){ w->nr + 1, p->nspid, child };
+}
+
+/* [worker] Another user must not be able to prevent the move. */
 static void check_outsider(struct reading *r, const struct tree_proc *p, bool is_same_user)
 {
-	struct tree_waiters *w = is_same_user ? &r->survey->own_waiters : &r->survey->other_waiters;
-	const pid_t child = child_named_by(r, p), parent = child ? tree_parent(p->pid) : 0;
+	const pid_t child = child_named_by(r, p);
 
-	if (!child || (w->nr && parent == w->pid) || has_same_arguments(r, parent))
-		return;
-	w->pid = p->nspid;
-	w->child = child;
-	w->nr++;
+	if (child && is_same_user && takes_pids(r, p->pid))
+		add_waiter(&r->survey->blockers, p, child);
+	else if (child && !sleeps_for(p->pid, child))
+		add_waiter(&r->survey->followers, p, child);
+	else
+		add_waiter(&r->survey->followers, p, child_held_by(r, p));
 }
 
 /*

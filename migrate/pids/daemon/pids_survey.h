@@ -15,7 +15,7 @@ enum {
 	USER_PID_MIN = 300,
 };
 
-/* Processes that stay, and have a child of the tree in their arguments. A child gets no stub. */
+/* Processes that stay, and refer to a child of the tree. A child gets no stub. */
 struct tree_waiters {
 	size_t nr;
 	pid_t pid, child; /* the last one found */
@@ -24,7 +24,7 @@ struct tree_waiters {
 struct pids_survey {
 	uint32_t numbers[TREE_NUMBERS_MAX]; /* in the tree's arguments */
 	size_t nr_numbers;
-	struct tree_waiters own_waiters, other_waiters; /* of the tree's user, and of others */
+	struct tree_waiters blockers, followers; /* which bring a refusal, and a warning */
 	int pty_with_lines; /* of plan_pty_with_lines() */
 };
 

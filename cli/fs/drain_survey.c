@@ -72,8 +72,9 @@ static size_t set_depends(const struct drain *d, json_t *process, const struct w
 
 static void note_unchecked(struct drain *d, const struct config_node *node, int error)
 {
-	print_error("cfs drain: warning: cannot check the processes on %s: %s\n", node->name,
-		    error == -ENOSYS ? "its CFS is too old" : wire_error_text(error));
+	print_error("cfs drain: warning: cannot check the processes on %s: %s: %s\n", node->name,
+		    error == -ENOSYS ? "its CFS is too old" : wire_error_text(error),
+		    error == -ENOSYS ? "upgrade it first" : "repeat the drain when it answers");
 	json_array_append_new(d->unchecked, json_string(node->name));
 	d->lacks_dependents |= node->id != d->node.id;
 }
@@ -328,7 +329,7 @@ static void check_tmp_room(struct drain *d)
 	r = uids ? ask(d, &d->node, MSG_tmp_room, &req, &rep) : -ENOMEM;
 	if (r == -ENOSYS)
 		print_error("cfs drain: warning: the CFS on %s is too old to save the jobs' files "
-			    "in /tmp over a reboot\n",
+			    "in /tmp over a reboot: upgrade it first\n",
 			    d->node.name);
 	else if (r)
 		note_unchecked(d, &d->node, r);

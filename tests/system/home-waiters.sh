@@ -53,12 +53,8 @@ stop "$own"
 on node1 globalview pgrep -fx "sh simulate" >/dev/null || fail "globalview does not find the child"
 end_job node2
 
-step "a number that only equals a child's pid is no obstacle"
+step "a sleep whose length equals a child's pid is no obstacle"
 start_job
-script count 'until [ -e "step$1" ]; do sleep 1; done'
-other=$(start 1500 sh count "$child")
-on node1 cfs migrate --dry-run "$job" node2 >/dev/null
-stop "$other"
 other=$(start 1500 sleep "$child")
 own=$(start 1500 sh -c "sleep $child; :")
 eventually 10 "both sleep" on node1 sh -c '[ "$(pgrep -c -r S -fx "sleep $0")" = 2 ]' "$child"
@@ -67,11 +63,11 @@ stop "$other"
 stop "$own"
 end_job node2
 
-step "one that will use a child's pid from its arguments prevents the move"
+step "one with a child's pid in its arguments prevents the move, whatever its program is"
 start_job
 script watchdog 'cd /; sleep 1h; kill $1'
-for waiter in "tail --pid=$child -f /dev/null" "sh by-pid $child" "sh -e /cluster/w/by-pid $child" \
-	"sh watchdog $child" "bash watchdog $child"; do
+script indirect '. ./by-pid'
+for waiter in "tail --pid=$child -f /dev/null" "sh by-pid $child" "sh indirect $child" "sh watchdog $child"; do
 	# shellcheck disable=SC2086 # a command with its arguments
 	other=$(start 1500 $waiter)
 	for flag in --dry-run --; do
@@ -95,13 +91,7 @@ script by-proc 'while grep -qs simulate /proc/$1/cmdline; do sleep 0.2; done'
 other=$(start 1501 sh by-proc "$child")
 stops_too_early
 
-step "so does one whose use of the pid is not known"
-start_job
-script indirect '. ./by-proc'
-other=$(start 1500 sh indirect "$child")
-stops_too_early
-
-step "and one that has found the child by its name or its pid file, and holds a pidfd"
+step "so does one that has found the child by its name or its pid file, and holds a pidfd"
 for option in '--full=^sh simulate' --pidfile=child.pid; do
 	start_job
 	script child.pid "$child"

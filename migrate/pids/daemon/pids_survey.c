@@ -2,11 +2,8 @@
 #include "migrate/pids/daemon/pids_survey.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <regex.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 
@@ -18,12 +15,7 @@
 #include "migrate/process/own_programs.h"
 #include "migrate/process/rights.h"
 
-/* Words that take a pid. They decide between a refusal and a warning (docs/design/pids.md). */
-#define PID_WORDS \
-	"\\<(kill|ps|pidfd_open|pid_exists|psutil.Process|start-stop-daemon)\\>|--pid\\>|/proc/" \
-	"[${]"
-
-enum { ARGS_MAX = 16384, SCRIPT_MAX = 128 << 10 };
+enum { ARGS_MAX = 16384 };
 
 struct reading {
 	uv_work_t work;
@@ -33,10 +25,8 @@ struct reading {
 	struct tree tree;
 	struct pids_survey *survey;
 	void (*done)(struct source *s);
-	int script_dir;
-	const char *script_name;
 	size_t args_len;
-	char args[ARGS_MAX], script[SCRIPT_MAX];
+	char args[ARGS_MAX], parent_args[ARGS_MAX];
 };
 
 /* [worker] Reads the arguments of PID, and adds the numbers in them to NUMBERS. */
@@ -108,53 +98,13 @@ static bool sleeps_for(pid_t pid, time_t seconds)
 	return false;
 }
 
-/* TEXT may contain NULs. Without memory the answer is yes, which is the safe one. */
-static bool has_pid_word(const char *text, size_t len)
+/* [worker] Does PARENT have the arguments that were read last, as the parent of a subshell does? */
+static bool has_same_arguments(struct reading *r, pid_t parent)
 {
-	regex_t words;
-	int r = REG_NOMATCH;
+	const size_t len = text_file_read(PROC_PATH("%d/cmdline", parent), r->parent_args,
+					  sizeof(r->parent_args));
 
-	if (regcomp(&words, PID_WORDS, REG_EXTENDED | REG_NOSUB))
-		return true;
-	for (size_t at = 0; at < len && r == REG_NOMATCH; at += strlen(text + at) + 1)
-		r = regexec(&words, text + at, 0, NULL, 0);
-	regfree(&words);
-	return r != REG_NOMATCH;
-}
-
-/* [worker] With the user's rights. Only a regular file is opened, since that has no effect. */
-static int search_script(void *ctx)
-{
-	struct reading *r = ctx;
-	_cleanup_close_ int at = openat(r->script_dir, r->script_name, O_PATH | O_CLOEXEC);
-	struct stat st;
-
-	return !fstat(at, &st) && S_ISREG(st.st_mode) && st.st_size &&
-	       has_pid_word(r->script, text_file_read(FD_PATH(at), r->script, sizeof(r->script)));
-}
-
-/* [worker] DIR is an entry of /proc/PID. */
-static bool script_has_pid_word(struct reading *r, pid_t pid, const char *dir, const char *name)
-{
-	_cleanup_close_ int fd = open(PROC_PATH("%d/%s", pid, dir), O_PATH | O_CLOEXEC);
-	struct rights user;
-
-	r->script_dir = fd;
-	r->script_name = name + strspn(name, "/");
-	return !rights_of_user(pid, &user) && rights_use(&user, search_script, r) > 0;
-}
-
-/* [worker] A shell may have changed its directory, but keeps its script open, at 255 or 10. */
-static bool takes_pids(struct reading *r, pid_t pid)
-{
-	const char *name = r->args, *end = r->args + r->args_len;
-
-	do
-		name += strlen(name) + 1;
-	while (name < end && *name == '-');
-	return has_pid_word(r->args, r->args_len) ||
-	       (name < end && script_has_pid_word(r, pid, *name == '/' ? "root" : "cwd", name)) ||
-	       script_has_pid_word(r, pid, "fd", "255") || script_has_pid_word(r, pid, "fd", "10");
+	return len == r->args_len && !memcmp(r->args, r->parent_args, len);
 }
 
 /* [worker] A waiter's child moves with it, so only the parent counts. */
@@ -169,10 +119,8 @@ static void check_outsider(struct reading *r, const struct tree_proc *p, bool is
 {
 	const pid_t child = child_named_by(r, p);
 
-	if (child && is_same_user && takes_pids(r, p->pid))
-		add_waiter(&r->survey->blockers, p, child);
-	else if (child && !sleeps_for(p->pid, child))
-		add_waiter(&r->survey->followers, p, child);
+	if (child && !has_same_arguments(r, tree_parent(p->pid)) && !sleeps_for(p->pid, child))
+		add_waiter(is_same_user ? &r->survey->blockers : &r->survey->followers, p, child);
 	else
 		add_waiter(&r->survey->followers, p, child_held_by(r, p));
 }

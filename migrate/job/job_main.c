@@ -484,6 +484,7 @@ static void run(struct jobd *j)
 			{ .fd = j->node_lease, .events = POLLIN },
 			{ .fd = j->pair.written.contents, .events = POLLIN },
 			{ .fd = j->pair.written.names, .events = POLLIN },
+			{ .fd = streams_unrelayed_tty(j), .events = POLLIN },
 		};
 
 		if (poll(p, sizeof(p) / sizeof(p[0]), job_pair_enforce(&j->pair, timeout_ms)) < 0 && errno != EINTR)
@@ -503,6 +504,7 @@ static void run(struct jobd *j)
 		streams_pull(j, &j->relay.err);
 		note_group(j);
 		reap(j);
+		streams_discard_tty(j);
 		if (j->state == JOB_RUNNING)
 			job_parent_tend(&j->parent);
 		if (p[2].revents)

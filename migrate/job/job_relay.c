@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -158,6 +159,19 @@ int relay_out_append(struct relay_out *out, const void *bytes, size_t len)
 	memcpy(out->buf + out->len, bytes, len);
 	out->len += len;
 	return 0;
+}
+
+void relay_print(struct relay_out *out, const char *fmt, ...)
+{
+	char text[512];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	relay_out_drain(out);
+	if (out->buf)
+		relay_out_append(out, text, strlen(text));
 }
 
 bool relay_out_ended(const struct relay_out *out)

@@ -72,6 +72,8 @@ void relay_out_pull(struct relay_out *out);
 int relay_out_drain(struct relay_out *out);
 /* Adds bytes as if the job had written them. 0 or -ENOMEM. */
 int relay_out_append(struct relay_out *out, const void *bytes, size_t len);
+/* Adds a message for the user after the job's output, if OUT is relayed. */
+void relay_print(struct relay_out *out, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 bool relay_out_ended(const struct relay_out *out);
 /* Drops what lies before OFF. -EINVAL: OFF is not within what we have. JOB_UNREAD: closes it, so that the job's next write fails. */
 int relay_out_ack(struct relay_out *out, uint64_t off);

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "common/log.h"
 #include "migrate/job/job_pts.h"
 #include "migrate/job/jobd.h"
 #include "migrate/job/stream_cut.h"
@@ -284,6 +285,30 @@ void streams_pull(const struct jobd *j, struct relay_out *o)
 		relay_out_discard(o);
 	else
 		relay_out_pull(o);
+}
+
+/* Two different pipes take both output streams, and leave none for the terminal. */
+int streams_unrelayed_tty(const struct jobd *j)
+{
+	const bool is_relayed = j->relay.out.tty || j->relay.err.tty;
+
+	return is_relayed || j->tty.slave < 0 || j->state == JOB_LEAVING ? -1 : j->tty.master;
+}
+
+/* Reading also keeps the job from blocking, and notices its changes of the settings. */
+void streams_discard_tty(struct jobd *j)
+{
+	static const char warning[] =
+		"the job's output to the terminal is lost, because its standard output and error "
+		"are different pipes: start it with 2>&1, or send one of them to a file";
+	char buf[4096];
+
+	if (streams_unrelayed_tty(j) < 0 || job_tty_read(&j->tty, buf, sizeof(buf)) <= 0 ||
+	    j->has_lost_tty_output)
+		return;
+	j->has_lost_tty_output = true;
+	log_warn("job", "process %d: %s", j->root, warning);
+	relay_print(&j->relay.err, "cfs: warning: %s\n", warning);
 }
 
 /* Without wanted events a hang-up would still wake us, again and again. */

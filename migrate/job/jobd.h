@@ -45,6 +45,7 @@ struct jobd {
 	int layers; /* -1: the job has not moved */
 	struct job_private private;
 	struct job_tty tty; /* when it came from one, or was given one */
+	bool has_lost_tty_output;
 	uint8_t keep[JOB_STREAM_CHUNK];
 	uint32_t keep_len;
 	struct mounts before; /* as they were before do_links() changed them */
@@ -101,6 +102,8 @@ void streams_serve_write(struct jobd *j);
 /* The descriptor to poll, or -1. */
 int streams_to_pull(const struct jobd *j, const struct relay_out *o);
 int streams_to_push(const struct jobd *j, const struct relay_in *in);
+int streams_unrelayed_tty(const struct jobd *j);
+void streams_discard_tty(struct jobd *j);
 void streams_pull(const struct jobd *j, struct relay_out *o);
 /* Both are about the output. */
 bool streams_empty(const struct jobd *j);

@@ -407,7 +407,7 @@ static int take_event(struct space *s, const struct uffd_msg *m)
 	if (s->layout.is_ambiguous)
 		warn_of_crossing(s->fill,
 				 "several threads moved memory to the same address at once, "
-				 "and may find each other's data");
+				 "which can swap their data");
 	return layout_error(&s->layout);
 }
 
@@ -459,8 +459,8 @@ static int take_fork(struct space *s)
 	if (!r)
 		r = add_space(s->fill, s->proc, &child, (int)m.arg.fork.ufd);
 	if (!r && may_lack_pages(s, s->fill->spaces->prev))
-		warn_of_crossing(s->fill, "a thread freed memory while another one forked, and the "
-					  "child may find zeros there");
+		warn_of_crossing(s->fill, "a thread freed memory while another one forked, which "
+					  "can leave zeros in the child");
 	ranges_release(&uninherited);
 	layout_release(&child);
 	return r;

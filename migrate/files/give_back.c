@@ -23,7 +23,7 @@ struct merge {
 	struct private_file *changed; /* of those, with the directories above them */
 	struct private_file *dirs;    /* the directories that were put, as home has them; `link` is their path there */
 	struct private_file *kept;    /* what cannot go home, with the directories above it */
-	struct private_file *unclaimed; /* PRIVATE_UNCLAIMED files that home lacks and the job has not changed */
+	struct private_file *unclaimed; /* PRIVATE_UNCLAIMED files that home lacks and the job has not used */
 	bool leaves[PRIVATE_DIRS + 1]; /* something there does not go home, and may be what it has removed under another name */
 	unsigned nr_lines;
 };
@@ -149,7 +149,7 @@ static int find_changes(struct merge *m)
 			continue;
 		if (private_dir_of(e->f.path) == PRIVATE_SHM && !m->conf->is_return)
 			m->leaves[PRIVATE_SHM] = true;
-		else if (!is_changed && base->opaque & PRIVATE_UNCLAIMED)
+		else if (!is_changed && base->opaque & PRIVATE_UNCLAIMED && !private_was_read(m->conf->layers, base->path))
 			r = private_set(&m->unclaimed, base);
 		else
 			r = add_with_parents(m, &m->changed, &e->f);
@@ -217,7 +217,8 @@ static int put(struct merge *m, const struct wire_pfile *base, const struct wire
 	if (r)
 		return r;
 	if (strcmp(home.path, path))
-		say(m, "/%s was changed on the home node too: the process's version is saved as /%s\n", path, home.path);
+		say(m, "/%s %s on the home node too: the process's version is saved as /%s\n", path,
+		    !base && private_dir_of(path) == PRIVATE_SHM ? "exists" : "was changed", home.path);
 	else if (S_ISREG(f->mode) && S_ISREG(req.base.mode) && req.base.nlink > f->nlink && req.base.ino != home.ino)
 		say(m, "/%s is a new file now: its other hard links on the home node keep the old contents\n", path);
 	if (S_ISREG(f->mode) && loses_attributes(m, base, f))
@@ -338,7 +339,7 @@ static int keep_unclaimed(struct merge *m)
 			continue;
 		if (add_with_parents(m, &m->kept, private_find(m->now, e->f.path)))
 			return -ENOMEM;
-		say(m, "/%s is not copied back, because another program may have made it\n", e->f.path);
+		say(m, "/%s is not copied back, because the process has not changed it and its creator is unknown: take it from the kept files if you need it\n", e->f.path);
 		e->f.mark |= 1; /* The next merge does not keep it again. */
 		private_base_note(m->conf->base, &e->f);
 	}

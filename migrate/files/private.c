@@ -226,12 +226,22 @@ int private_read(int fd, uint64_t size, private_piece_fn fn, void *ctx, uint64_t
 	int r = buf ? 0 : -ENOMEM;
 	ssize_t n = 0;
 
+	fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) | O_NOATIME); /* for private_was_read() */
 	*ret_sum = size;
 	for (uint64_t off = 0; !r && (n = read_piece(fd, size, &off, buf)) > 0; off += (uint64_t)n) {
 		*ret_sum += private_sum(off, buf, (size_t)n);
 		r = fn ? fn(ctx, off, buf, (size_t)n) : 0;
 	}
 	return r ? r : (int)n;
+}
+
+/* Unpacking sets both times to the same moment. */
+bool private_was_read(int layers, const char *path)
+{
+	_cleanup_close_ int at = private_open(layers, path, O_PATH);
+	struct stat st;
+
+	return at >= 0 && !fstat(at, &st) && S_ISREG(st.st_mode) && nsec_of(st.st_atim) > nsec_of(st.st_ctim);
 }
 
 ssize_t private_load(int fd, char **ret_data)

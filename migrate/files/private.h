@@ -65,6 +65,8 @@ typedef int (*private_piece_fn)(void *ctx, uint64_t off, const void *buf, size_t
 int private_read(int fd, uint64_t size, private_piece_fn fn, void *ctx, uint64_t *ret_sum);
 /* A file's sum is its size plus these of its pieces, which begin at multiples of PRIVATE_BLOCK. So it is cheap to keep for a file that grows. */
 uint64_t private_sum(uint64_t off, const void *buf, size_t len);
+/* Has the job read the unchanged regular file PATH since it was unpacked into LAYERS? */
+bool private_was_read(int layers, const char *path);
 /* Has FD these bytes at OFF? */
 bool private_has(int fd, uint64_t off, const void *buf, size_t len);
 /* The contents of FD and a zero byte, which the caller frees. Their length, or -errno. */

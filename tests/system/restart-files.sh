@@ -62,13 +62,21 @@ for victim in command:1 command:2 daemon:1 daemon:2; do
 done
 
 step "a restart brings back no removed file of another program, and loses none of its own"
-save 'mkdir /tmp/parts; for f in parts/1 changed result; do echo 1 >/tmp/$f; done; exec 3>/tmp/held' \
-	'cp /tmp/result /tmp/parts/2; echo 2 >>/tmp/changed' 'mkdir /tmp/lock; echo other >/tmp/other' ''
-user 'cd /tmp; rm -r parts changed result held lock other'
+save 'mkdir /tmp/parts; for f in parts/1 changed input result; do echo 1 >/tmp/$f; done; exec 3>/tmp/held' \
+	'sort /tmp/input >/tmp/parts/2; echo 2 >>/tmp/changed' 'mkdir /tmp/lock; echo other >/tmp/other' ''
+user 'cd /tmp; rm -r parts changed input result held lock other'
 for node in node1 node2; do
 	said=$(user 'cfs restart saved 2>&1' $node)
-	must_be "/tmp of $node" "$(user 'cd /tmp; echo * parts/*' $node)" "changed held parts parts/1 parts/2"
-	[[ $said == *"/tmp/result is not copied back"* && $said =~ /var/tmp/cfs-kept-[[:alnum:]]+ ]] || fail "it said: $said"
+	must_be "/tmp of $node" "$(user 'cd /tmp; echo * parts/*' $node)" "changed held input parts parts/1 parts/2"
+	[[ $said == *"/tmp/result is not copied back, because the process has not changed it"* && $said =~ /var/tmp/cfs-kept-[[:alnum:]]+ ]] || fail "it said: $said"
 	kept=${BASH_REMATCH[0]}
 	must_be "the kept files" "$(user "cd $kept/tmp; echo * \$(<result); rm -r $kept" $node)" "lock other result 1"
 done
+
+step "a later checkpoint remembers which files the process has read"
+save 'echo 1 | tee /tmp/read >/tmp/unread' 'cat /tmp/read; : >has-read; until [ -e end ]; do sleep 1; done' : ''
+user 'rm /tmp/read /tmp/unread; cfs restart saved >/dev/null 2>&1 &
+	until [ -e has-read ]; do sleep 0.1; done
+	cfs checkpoint $(pgrep -u 1234 -of "^sh -ec") later; touch end; wait'
+user 'cfs restart later' node2
+for node in node1 node2; do must_be "/tmp of $node" "$(user 'echo /tmp/*read' $node)" /tmp/read; done

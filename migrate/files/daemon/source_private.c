@@ -548,6 +548,10 @@ static int write_base(const struct choice *c, int images)
 	r = r ? r : keep_own(c, &base.files);
 	PRIVATE_FOREACH(c->files, e)
 		r = r ? r : private_set(&base.files, &e->f);
+	/* The times of access do not move along. */
+	PRIVATE_FOREACH(base.files, e)
+		if (e->f.opaque & PRIVATE_UNCLAIMED && private_was_read(c->dirs->own_layers, e->f.path))
+			e->f.opaque ^= PRIVATE_UNCLAIMED;
 	/* The original of a saved process goes on with its logs, and the copy would say it all again. */
 	PRIVATE_FOREACH(s->p.kind == SOURCE_CHECKPOINT ? base.files : NULL, e) {
 		e->f.is_log = false;

@@ -13,6 +13,7 @@
 /* The first row that matches counts. */
 static const struct device_user users[] = {
 	WALKER(NULL, NULL, "--one-file-system,--same-file-system,--xdev,--no-cross-mounts"),
+	WALKER("tar,cp,du,rm", NULL, "--one-file-system"),
 	WALKER("find,bfs", NULL, "-xdev,-mount"),
 	WALKER("cp,du,rsync,tree,ncdu,restic,borg,rclone,dust", "x", NULL),
 	{ "tail", "F", "--follow=name", .harm = "take its file for a new one, and print it again" },
@@ -29,6 +30,13 @@ static bool has_letter(const struct device_user *u, const char *options)
 	return false;
 }
 
+/* getopt_long(3) accepts the beginning of a long option. */
+static bool abbreviates(const struct device_user *u, const char *arg)
+{
+	return u->programs && u->words && !strncmp(arg, "--", 2) && strstr(u->words, arg) &&
+	       u->walks;
+}
+
 static bool has_option(const struct device_user *u, const char *cmdline, size_t len)
 {
 	const char *first = cmdline + strnlen(cmdline, len) + 1;
@@ -37,7 +45,7 @@ static bool has_option(const struct device_user *u, const char *cmdline, size_t 
 	     arg += strlen(arg) + 1) {
 		if (u->words && *arg && mounts_has_option(u->words, arg))
 			return true;
-		if (*arg == '-' && has_letter(u, arg + 1))
+		if (abbreviates(u, arg) || (*arg == '-' && has_letter(u, arg + 1)))
 			return true;
 	}
 	return false;

@@ -39,11 +39,14 @@ static int is_sqlite_library(void *ctx, const struct held *h)
 	return strstr(basename(h->link), "sqlite") != NULL;
 }
 
-bool databases_may_become_one(const struct held *fd)
+/* Few other programs open a file with SQLite's flags. */
+bool databases_is_empty_one(const struct held *fd, bool needs_library)
 {
-	return S_ISREG(fd->mode) && !fd->size && fd->nlink && fd->fd > STDERR_FILENO &&
-	       (fd->flags & (O_ACCMODE | O_APPEND)) == O_RDWR &&
-	       held_maps(fd->pid, is_sqlite_library, NULL) > 0;
+	const int flags = fd->flags & (O_ACCMODE | O_APPEND | O_NOFOLLOW | O_CLOEXEC);
+
+	return S_ISREG(fd->mode) && !fd->size && fd->nlink &&
+	       flags == (O_RDWR | O_NOFOLLOW | O_CLOEXEC) && !sqlite_is_side_file(fd->link) &&
+	       (!needs_library || held_maps(fd->pid, is_sqlite_library, NULL) > 0);
 }
 
 int databases_load(struct databases *d, int dir)

@@ -22,8 +22,8 @@ struct databases {
 
 /* Is FD an SQLite database, or the index of one in WAL mode? */
 bool databases_is_one(const struct held *fd);
-/* An empty database has no header yet. Is FD an empty file of a process that has loaded SQLite? */
-bool databases_may_become_one(const struct held *fd);
+/* The same for an empty file, which has no header. NEEDS_LIBRARY: only if SQLite is loaded. */
+bool databases_is_empty_one(const struct held *fd, bool needs_library);
 /* From the images or the layers DIR, which may be -1. A missing file is an empty list. 0 or -errno.
  */
 int databases_load(struct databases *d, int dir);

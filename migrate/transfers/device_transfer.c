@@ -12,7 +12,6 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
-#include "common/escape.h"
 #include "common/log.h"
 #include "common/text_file.h"
 #include "migrate/move/source_state.h"
@@ -36,7 +35,6 @@ struct look {
 	struct plan_devs devs;
 	struct mounts mounts;
 	struct databases before, databases;
-	char warning[REASON_MAX];
 	/* of the process at hand */
 	bool has_directory;
 	char directory[PATH_MAX], file[PATH_MAX]; /* an open one whose number changes; or "" */
@@ -147,6 +145,23 @@ static const char *find_changing(struct look *l, pid_t pid, const struct device_
 	return l->directory[0] && !keeps_number(l, l->directory) ? l->directory : NULL;
 }
 
+/* tar also takes options from its environment. The variable's name stands for argv[0]. */
+static const struct device_user *find_in_tar_options(pid_t pid)
+{
+	_cleanup_free_ char *env = malloc(CMDLINE_MAX);
+	const size_t len = env ? text_file_read(PROC_PATH("%d/environ", pid), env, CMDLINE_MAX) : 0;
+
+	for (size_t at = 0, size; at < len; at += size) {
+		size = strlen(env + at) + 1;
+		if (strncmp(env + at, "TAR_OPTIONS=", strlen("TAR_OPTIONS=")) != 0)
+			continue;
+		for (char *rest = env + at; rest;)
+			strsep(&rest, "= \t\n'\"");
+		return device_user_find("tar", env + at, size);
+	}
+	return NULL;
+}
+
 static void check_program(struct look *l, pid_t pid)
 {
 	_cleanup_free_ char *cmdline = malloc(CMDLINE_MAX);
@@ -161,6 +176,8 @@ static void check_program(struct look *l, pid_t pid)
 		return;
 	name[strcspn(name, "\n")] = 0;
 	user = device_user_find(name, cmdline, len);
+	if (!user && !strcmp(name, "tar"))
+		user = find_in_tar_options(pid);
 	if (!user)
 		return;
 	l->has_directory = false;
@@ -186,13 +203,8 @@ static int check_database(void *ctx, const struct held *fd)
 	/* cfs-home keeps the connections to a database in a data directory apart. */
 	if (!is_cluster && !plan_place_of(&l->devs, fd))
 		return 0;
-	if (l->s->p.kind == SOURCE_MOVE && databases_may_become_one(fd) &&
-	    !keeps_number(l, fd->link))
-		format_line(l->warning, sizeof(l->warning),
-			    "SQLite cannot lock the empty file %.200s against a second connection: "
-			    "let the program close it before it opens another",
-			    fd->link);
-	if (!databases_is_one(fd))
+	/* A local file is refused, which takes more evidence. */
+	if (!databases_is_one(fd) && !databases_is_empty_one(fd, !is_cluster))
 		return 0;
 	if (is_cluster)
 		r = databases_add(&l->databases, &l->before, fd);
@@ -239,7 +251,6 @@ static void look(struct source *s, struct reasons *reasons, bool is_dumped)
 	if (r)
 		reasons_add(reasons, "unknown: the SQLite databases cannot be listed: %s",
 			    strerror(-r));
-	source_keep_warning(s, TRANSFER_device, l.warning);
 	mounts_release(&l.mounts);
 	free(l.before.v);
 	free(l.databases.v);

@@ -48,6 +48,13 @@ for top in /cluster /tmp; do
 	finish
 done
 
+step "so is a tar whose option is abbreviated, or in its environment"
+for command in "$tar --one-file" "TAR_OPTIONS=\"-p --one-file-system\" $tar"; do
+	start "$command -C /tmp tree"
+	is_refused "device-number of $pid /tmp"
+	finish
+done
+
 step "a plain tar moves without a word"
 start "$tar -C /cluster tree"
 must_be "the output of the move" "$(on node1 cfs migrate "$pid" node2 2>&1)" ""

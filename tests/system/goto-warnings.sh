@@ -128,22 +128,75 @@ gives 'signal.sigwait([signal.SIGUSR1]); child.kill()
 child.wait()' -9
 stop_driven
 
-step "two connections lock a database that was empty at the move"
+step "a database that was empty at the move admits one writer"
 start_driven empty
-does 'def connect(): return sqlite3.connect("/cluster/new", isolation_level=None, timeout=0)
-def both_lock():
-    new = connect()
-    old.execute("begin exclusive")
+does 'def connect(path): return sqlite3.connect(path, isolation_level=None, timeout=0)
+def both_lock(path):
+    new = connect(path)
+    old[path].execute("begin exclusive")
     try:
         return bool(new.execute("begin exclusive"))
     finally:
-        old.rollback()
+        old[path].rollback()
         new.close()
-old = connect()'
-gives 'both_lock()' "OperationalError: database is locked"
-both_say "SQLite cannot lock the empty file /cluster/new against a second connection: let the program close it before it opens another"
-gives 'old.execute("create table t(a)")
-both_lock()' True
+old = {path: connect(path) for path in ("/cluster/new", "/cluster/later", "/tmp/new")}
+plain = open("/cluster/plain", "w+"); fcntl.lockf(plain, fcntl.LOCK_EX)
+alike = os.open("/cluster/alike", os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW); fcntl.flock(alike, fcntl.LOCK_EX)'
+admits_one() { gives "old['$1'].execute('create table t(a)')"$'\n'"both_lock('$1')" "OperationalError: database is locked"; }
+both_say
+admits_one /cluster/new
+admits_one /tmp/new
+does 'old["/tmp/new"].close()
+with open("/cluster/plain", "w+") as again: fcntl.lockf(again, fcntl.LOCK_EX | fcntl.LOCK_NB)'
+move_says home
+move_says node2
+admits_one /cluster/later
+at_home 'flock -n /cluster/alike echo free' ""
+does 'os.close(alike)'
+at_home 'flock -w 30 /cluster/alike echo free' free
+stop_driven
+
+start_watcher() # NAME of a directory in /tmp
+{
+	start_driven "$1"
+	does 'IN_CREATE, libc, name = 0x100, ctypes.CDLL(None), os.path.basename(sys.argv[0])[:-3]
+os.dup2(os.open(f"/cluster/{name}.errors", os.O_WRONLY | os.O_CREAT), 2)
+def read_until(name):
+    seen = b""
+    while name not in seen: seen += os.read(events, 65536)
+    return seen'
+	move_says node2
+	does 'events = libc.inotify_init()
+for path in "/tmp", f"/tmp/{name}": libc.inotify_add_watch(events, path.encode(), IN_CREATE); os.listdir(path)'
+	tell 'bool(read_until(b"first"))'
+	on node1 sh -c 'until [ -e $1 ]; do mktemp /tmp/$0/firstXXXXXX; sleep 0.2; done' "$1" "/cluster/driven/$job.$n.said" >/dev/null
+}
+is_told() { eventually 60 "the user is told" on node1 grep -q "$1" "/cluster/$job.errors"; }
+
+step "a watcher misses a file when the queue at home overflows"
+on node1 mkdir /tmp/flooded
+start_watcher flooded
+server=$(on node2 pgrep -nf 'cfs-home .* files ')
+on node2 kill -STOP "$server"
+on node1 python3 -c 'import os
+for i in range(int(open("/proc/sys/fs/inotify/max_queued_events").read()) + 1000):
+    os.mknod(f"/tmp/flooded/{i}")
+os.mknod("/tmp/flooded/missed")'
+tell 'b"missed" in read_until(b"-last")'
+on node2 kill -CONT "$server"
+is_told "has missed changes on its home node"
+on node1 mkdir /tmp/flooded-last
+must_be "whether it has seen the file" "$(answer)" False
+stop_driven
+
+step "a watcher gets no event when its filesystem is unmounted at home, or afterwards"
+on node1 mount --mkdir -t tmpfs tmpfs /tmp/mounted
+start_watcher mounted
+on node1 umount -l /tmp/mounted
+is_told "its filesystem was unmounted at home"
+on node1 mkdir /tmp/mounted/missed /tmp/mounted-last
+gives 'IN_UNMOUNT, seen = 0x2000, read_until(b"-last")
+b"missed" in seen or IN_UNMOUNT in memoryview(seen).cast("I")' False
 stop_driven
 
 step "a process that follows a file loses an unread event on its way home"

@@ -353,7 +353,7 @@ static int suspend(struct run *r)
 			step(r);
 	} else if (!resume_dir_checkpoint(&r->dir)) {
 		print_error("cfs run: warning: the job has no checkpoint, so its next run starts "
-			    "from the beginning\n");
+			    "from the beginning: check the files to which it appends\n");
 	} else if (*r->slurm.id || isatty(STDERR_FILENO)) {
 		tell_of_checkpoint(r);
 	}

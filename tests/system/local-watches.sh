@@ -183,7 +183,7 @@ as_user 'echo >other/gap1; mkdir other/gap2; echo >>other/old'
 on node1 "${user[@]}" setsid -f sh -c 'exec >other/gap3; echo; until [ -e let-gap3-go ]; do sleep 0.1; done'
 eventually 30 "the file is open" on node1 test -s /tmp/other/gap3
 on node2 kill -CONT "$server"
-eventually 60 "the user is told" on node1 grep -q "watches /tmp/other with inotify, and may have missed" /cluster/driven/moved.errors
+eventually 60 "the user is told" on node1 grep -q "watches /tmp/other with inotify, and .* before the watch" /cluster/driven/moved.errors
 eventually 60 "the gap is reported" has_logged moved "^other modify gap3"
 settle
 since_gap() { echo "sed -n '/^other create gap1/,\$p' /cluster/driven/$1.log | grep ^other | sort"; } # WHO

@@ -205,8 +205,8 @@ static void send_watch(struct homefs *fs, struct watched *w)
 		wake(fs->watching, w);
 	if (has_changed && !is_modest(w))
 		warn(fs, w,
-		     "may have missed a change that was just made on its home node: let it "
-		     "read the files again");
+		     "it changed on the home node just before the watch took effect there: let "
+		     "the process read the files again");
 	if (!r || (is_modest(w) && w->node->files))
 		return;
 	snprintf(

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -14,6 +13,7 @@
 #include "common/cleanup.h"
 #include "common/dir.h"
 #include "common/escape.h"
+#include "common/file_tree.h"
 #include "common/log.h"
 #include "common/proc.h"
 #include "common/text_file.h"
@@ -150,12 +150,6 @@ static void move_entries(int from, int tmp)
 		renameat2(dirfd(d), e->d_name, tmp, e->d_name, RENAME_NOREPLACE);
 }
 
-static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *at)
-{
-	(void)st, (void)type, (void)at;
-	return remove(path);
-}
-
 int tmp_files_restore(int root, int store)
 {
 	_cleanup_close_ int archive = openat(store, TMP_FILES_ARCHIVE, O_RDONLY | O_CLOEXEC);
@@ -172,6 +166,6 @@ int tmp_files_restore(int root, int store)
 	if (!r)
 		move_entries(scratch, tmp);
 	/* What is left has survived in /tmp itself. */
-	nftw(path, remove_entry, DEPTH_MAX, FTW_DEPTH | FTW_PHYS);
+	file_remove_tree(path);
 	return r || !unlinkat(store, TMP_FILES_ARCHIVE, 0) ? r : -errno;
 }

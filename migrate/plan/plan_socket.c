@@ -8,27 +8,20 @@
 #include <sys/stat.h>
 
 #include "common/cleanup.h"
+#include "migrate/net/inet_sockets.h"
 #include "migrate/plan/plan.h"
-
-static int option_of(int fd, int name)
-{
-	socklen_t len = sizeof(int);
-	int value;
-
-	return getsockopt(fd, SOL_SOCKET, name, &value, &len) ? -errno : value;
-}
 
 /* The protocol of a socket that is not AF_UNIX, named as its file in /proc/net is. */
 static const char *socket_protocol(int fd)
 {
-	int family = option_of(fd, SO_DOMAIN);
+	int family = inet_option_get(fd, SOL_SOCKET, SO_DOMAIN);
 	bool six = family == AF_INET6;
 
 	if (family != AF_INET && !six)
 		return family == AF_NETLINK ? "netlink" : family == AF_PACKET ? "packet" : "other";
-	if (option_of(fd, SO_TYPE) == SOCK_RAW)
+	if (inet_option_get(fd, SOL_SOCKET, SO_TYPE) == SOCK_RAW)
 		return six ? "raw6" : "raw";
-	switch (option_of(fd, SO_PROTOCOL)) {
+	switch (inet_option_get(fd, SOL_SOCKET, SO_PROTOCOL)) {
 	case IPPROTO_TCP: return six ? "tcp6" : "tcp";
 	case IPPROTO_UDP: return six ? "udp6" : "udp";
 	case IPPROTO_MPTCP: return "mptcp";
@@ -61,7 +54,7 @@ static bool check_network(const struct held *h, struct reasons *reasons)
 		return true;
 	if (!strncmp(protocol, "tcp", 3) || !strncmp(protocol, "udp", 3))
 		return true; /* plan_inet.c looks at it */
-	if (!strcmp(protocol, "mptcp") && option_of(fd, SO_ACCEPTCONN) > 0)
+	if (!strcmp(protocol, "mptcp") && inet_option_get(fd, SOL_SOCKET, SO_ACCEPTCONN) > 0)
 		return true; /* It moves as a TCP listener. */
 	reasons_add(reasons, "socket fd %d of %d %s", h->fd, h->pid, protocol);
 	return false;

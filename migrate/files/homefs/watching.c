@@ -37,6 +37,7 @@ struct watching {
 	uint64_t received; /* bytes of the feed */
 	uint64_t fetched_ms; /* the feed was complete up to then */
 	uint64_t due_ms, warned_ms;
+	char warned_of[256];
 	unsigned pause_ms;
 	uint32_t last_own_id;
 	uint32_t last_event_id; /* the watch that has got home's latest event */
@@ -64,8 +65,9 @@ static void warn(struct homefs *fs, const struct watched *w, const char *what)
 {
 	struct watching *all = fs->watching;
 
-	if (all->warned_ms && monotonic_ms() < all->warned_ms + WARNING_PAUSE_MS)
+	if (!strcmp(all->warned_of, what) && monotonic_ms() < all->warned_ms + WARNING_PAUSE_MS)
 		return;
+	snprintf(all->warned_of, sizeof(all->warned_of), "%s", what);
 	all->warned_ms = monotonic_ms();
 	tell_user("home", w->pid, "the process watches /%s with inotify, and %s",
 		  w->node->path ? w->node->path : "(deleted)", what);

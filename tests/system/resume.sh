@@ -3,16 +3,11 @@
 #
 # cfs run --resume=DIR, as an ordinary user and without Slurm.
 . "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/resume.sh"
 requires_lab
 exec </dev/null
 trap lab_cleanup EXIT
 
-user() { on "$1" setpriv --reuid 1234 --regid 1234 --clear-groups env -C /cluster/w bash -c "${settings:-}$2"; } # NODE SCRIPT
-# Sends the signal once the shell command CONDITION holds, and prints the exit status.
-interrupt() # NODE ARGUMENTS CONDITION SIGNAL
-{
-	user "$1" "cfs run $2 & until $3; do kill -0 \$! || break; sleep 0.1; done; kill -$4 \$!; wait \$!; echo \$?"
-}
 must_equal_twin() # NAME SUFFIX...
 {
 	local suffix
@@ -20,7 +15,6 @@ must_equal_twin() # NAME SUFFIX...
 	must_be "the starts" "$(user node1 "cat $1.starts")" start
 	user node1 "test ! -e saved"
 }
-is_gone() { ! on "$1" pgrep -u 1234 >/dev/null; }
 
 lab up 2
 on node1 install -d -o 1234 /cluster/w
@@ -133,39 +127,6 @@ step "a job that cannot be saved says so, and runs on"
 said=$(user node1 "cfs run --resume=saved --every 1 sh -c 'exec 3>/proc/self/comm
 	until [ -s why ]; do sleep 0.1; done; echo done' 2>why; cat why")
 [[ $said == done*"cannot save the job"* ]] || fail "it said: $said"
-
-step "a job that ends without a checkpoint does its work again"
-counts() { echo "sh -c '${2:-:}; echo start >>$1.starts; until [ -e $1.go ]; do sleep 0.2; done'"; } # NAME [FIRST]
-must_start_twice() { must_be "the starts" "$(user node1 "touch $1.go; $2; xargs <$1.starts")" "start start"; } # NAME COMMAND
-job="--resume=saved $(counts unsaved 'exec 3>/proc/self/comm')"
-said=$(interrupt node1 "$job 2>&1" 'test -s unsaved.starts' TERM)
-[[ $said == *"the job has no checkpoint"*": check the files"* ]] || fail "it said: $said"
-must_start_twice unsaved "cfs run $job"
-
-# These stand for Slurm's commands. squeue knows only job 1.
-user node1 'mkdir bin; cd bin
-	printf "#!/bin/sh\n%s\n" "[ \$5 = 1 ] && echo \"RUNNING|UNLIMITED|1|1|0|N/A|None|0:01|\"" >squeue
-	printf "#!/bin/sh\n%s\n" "echo \$* >>/cluster/w/requests" >scontrol; chmod +x *'
-in_slurm() { settings="export PATH=/cluster/w/bin:\$PATH SLURM_JOB_ID=$1; " "${@:2}"; } # ID COMMAND...
-
-step "a requeued job whose command has changed does its work again"
-must_be "the status" "$(in_slurm 1 interrupt node1 "--resume $(counts changed)" 'test -s changed.starts' TERM)" 143
-in_slurm 1 must_start_twice changed "SLURM_RESTART_COUNT=1 cfs run --resume $(counts changed true) 2>why"
-user node1 "grep 'has a checkpoint of another' why && rm why"
-
-step "a job that squeue does not tell about is not requeued"
-must_be "the status" "$(in_slurm 2 interrupt node1 "--resume sleep 1000 2>why" 'grep -qs "squeue does not tell" why' TERM)" 143
-must_be "the requests to Slurm" "$(user node1 'grep requeue requests')" "requeue 1"
-
-step "a job that cannot trace its batch script is not saved when Slurm ends that script"
-job="cfs run --resume=saved $(counts untraced)"
-# The script is root's. Slurm kills all that is left when it has ended.
-on node1 env -C /cluster/w SLURM_JOB_ID=1 bash -c "PATH=/cluster/w/bin:\$PATH
-	SLURM_TASK_PID=\$\$ setpriv --reuid 1234 --regid 1234 --clear-groups $job 2>why &
-	echo \$! >run.pid; until [ -s untraced.starts ]; do sleep 0.1; done; kill \$\$" && fail "the script has survived"
-user node1 'kill -KILL $(<run.pid); grep "cannot trace the batch script" why'
-eventually 10 "no process is left" is_gone node1
-must_start_twice untraced "$job"
 
 step "mistakes"
 must_fail "give --resume=DIR" user node1 "cfs run --resume true"

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "common/array.h"
 #include "common/by_id.h"
 #include "common/bytes.h"
 #include "common/file_tree.h"
@@ -31,6 +32,10 @@ struct sought_object {
 struct noted_inode {
 	uint64_t ino, parent;
 	char *name; /* of a directory */
+	struct lost_range {
+		uint64_t off, end;
+	} *ranges; /* of a shadow */
+	size_t nr_ranges;
 	bool has_cuts, is_lost, is_named;
 	UT_hash_handle hh;
 };
@@ -212,12 +217,16 @@ static int check_row(struct loss_search *ls, const struct view_scan *s)
 	if (row.kind != MAP_LOST && !(sought && sought->is_missing))
 		return 0;
 	file = get_inode(ls, s->number);
-	if (!file || file->is_lost)
+	if (!file || (file->is_lost && file->ino < SHADOW_FIRST))
 		return file ? 0 : -ENOMEM;
 	r = file->has_cuts ? map_head_load(ls->lf->view, s->number, &head) : 0;
-	file->is_lost = !map_row_is_cut(&head, &row);
-	ls->lf->nr_nameless += file->is_lost;
-	return r;
+	if (r || map_row_is_cut(&head, &row))
+		return r;
+	ls->lf->nr_nameless += !file->is_lost;
+	file->is_lost = true;
+	if (file->ino < SHADOW_FIRST)
+		return 0;
+	return ARRAY_ADD(file->ranges, file->nr_ranges, ((struct lost_range){ row.off, row.end }));
 }
 
 /* ---- names ---- */
@@ -282,23 +291,14 @@ static int tell_name(struct loss_search *ls, const struct view_scan *s)
 
 /* ---- snapshots ---- */
 
-/*
- * A removed file is kept whole, also its parts that were written after the snapshot. No read would
- * show that such a part is lost.
- */
-static int tell_snapshots(struct loss_search *ls)
+static int mark_removed_files(struct loss_search *ls, const struct snapshot_table *t, bool *keeps)
 {
 	const struct meta_key prefix = version_prefix(KEY_KIND(META_INODE));
 	PREFIX_SCAN(s, ls->lf->view, &prefix, &prefix);
-	bool keeps[SNAPSHOTS_MAX] = { 0 };
-	struct snapshot_table t;
 	struct meta_key key;
 	uint64_t last_ino = 0;
 	uint32_t tag, last_tag = 0;
-	const int r = snapshot_table_load(ls->lf->view, &t);
 
-	if (r < 0)
-		return r == -ENOENT ? 0 : r;
 	while (prefix_next(&s) && version_parse(&s.scan.at, &key, &tag)) {
 		const uint64_t ino = get_be64(key.b + 1);
 		const struct noted_inode *file = find_inode(ls, ino);
@@ -313,14 +313,89 @@ static int tell_snapshots(struct loss_search *ls)
 		    !snapshot_has_blocks(&in))
 			continue;
 		/* Version 0.3.0 also kept files that had no name in any snapshot. */
-		for (size_t i = 0; (in.nlink || !after) && i < t.nr; i++)
-			keeps[i] |= t.all[i].id > after && t.all[i].id <= tag &&
-				    ino < t.all[i].next_ino;
+		for (size_t i = 0; (in.nlink || !after) && i < t->nr; i++)
+			keeps[i] |= t->all[i].id > after && t->all[i].id <= tag &&
+				    ino < t->all[i].next_ino;
 	}
+	return s.scan.err;
+}
+
+/* A bit for each saved block of ROW that lacks a part. */
+static uint64_t lost_blocks(const struct loss_search *ls, const struct block_row *row)
+{
+	uint64_t bits = 0;
+
+	for (unsigned i = 0; i < ROW_BLOCKS; i++) {
+		const struct noted_inode *shadow = row->saved >> i & 1 ?
+							   find_inode(ls, row->places[i].shadow) :
+							   NULL;
+		const uint64_t off = (uint64_t)row->places[i].block * BLOCK_SIZE;
+
+		for (size_t k = 0; shadow && k < shadow->nr_ranges; k++)
+			if (shadow->ranges[k].off < off + BLOCK_SIZE && shadow->ranges[k].end > off)
+				bits |= (uint64_t)1 << i;
+	}
+	return bits;
+}
+
+static int mark_if_row_is_lost(const struct loss_search *ls, const struct snapshot_view *sv,
+			       const struct meta_key *key, bool *keeps)
+{
+	struct block_row row = { 0 };
+	struct inode in;
+	uint64_t bits = 0;
+	int r = inode_load(&sv->view, get_be64(key->b + 1), &in);
+
+	if (!r)
+		r = snapshot_data_bits(&sv->view, &in, row_index(key), &bits);
+	if (!r)
+		r = row_resolve(&sv->all, key, sv->snapshot->id, &row);
+	*keeps = bits & lost_blocks(ls, &row);
+	return r == -ESTALE ? 0 : r;
+}
+
+static int mark_saved_blocks(struct loss_search *ls, const struct snapshot_table *t, bool *keeps)
+{
+	const struct meta_key prefix = version_prefix(KEY_KIND(META_SAVED_BLOCKS));
+	PREFIX_SCAN(s, ls->lf->view, &prefix, &prefix);
+	struct snapshot_view sv;
+	struct meta_key key;
+	uint32_t tag;
+
+	while (prefix_next(&s) && version_parse(&s.scan.at, &key, &tag)) {
+		struct block_row row = { 0 };
+
+		if (!s.scan.at.vlen ||
+		    row_decode((const uint8_t *)s.scan.at.val + 1, s.scan.at.vlen - 1, &row) ||
+		    !lost_blocks(ls, &row))
+			continue;
+		for (size_t i = 0; !s.scan.err && i < t->nr; i++) {
+			if (keeps[i] || t->all[i].id > tag || !snapshot_is_listed(&t->all[i]))
+				continue;
+			snapshot_view_init(&sv, (struct snapshots){ ls->lf->view, t }, &t->all[i]);
+			s.scan.err = mark_if_row_is_lost(ls, &sv, &key, &keeps[i]);
+		}
+	}
+	return s.scan.err;
+}
+
+/*
+ * A snapshot keeps removed files and old blocks whole, also their parts that were written after it.
+ * No read would show that such a part is lost.
+ */
+static int tell_snapshots(struct loss_search *ls)
+{
+	bool keeps[SNAPSHOTS_MAX] = { 0 };
+	struct snapshot_table t;
+	int r = snapshot_table_load(ls->lf->view, &t);
+
+	if (r < 0)
+		return r == -ENOENT ? 0 : r;
+	r = mark_removed_files(ls, &t, keeps) ?: mark_saved_blocks(ls, &t, keeps);
 	for (size_t i = 0; i < t.nr; i++)
 		if (keeps[i] && snapshot_is_listed(&t.all[i]))
 			ls->lf->found_snapshot(ls->lf->ctx, t.all[i].name);
-	return s.scan.err;
+	return r;
 }
 
 int lost_files_find(struct lost_files *lf)
@@ -334,8 +409,10 @@ int lost_files_find(struct lost_files *lf)
 		r = scan(&ls, META_DENTRY, note_directory) ?: scan(&ls, META_DENTRY, tell_name);
 	if (!r && lf->nr_nameless && lf->found_snapshot)
 		r = tell_snapshots(&ls);
-	for (struct noted_inode *in = ls.inodes; in; in = in->hh.next)
+	for (struct noted_inode *in = ls.inodes; in; in = in->hh.next) {
 		free(in->name);
+		free(in->ranges);
+	}
 	HASH_FREE_ALL(ls.inodes);
 	HASH_FREE_ALL(ls.objects);
 	free(ls.places);

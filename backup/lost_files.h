@@ -19,7 +19,8 @@ struct lost_files {
 	void *ctx;
 	/* Appends a tier's next names behind AFTER. 0 or -errno. NULL: tiers are not checked. */
 	int (*list_tier)(void *ctx, uint32_t id, const char *after, struct wire_writer *names);
-	/* Gets each snapshot that keeps a removed file which lacks a part. May be NULL. */
+	/* Gets each snapshot that keeps removed or overwritten data with a lost part. May be NULL.
+	 */
 	void (*found_snapshot)(void *ctx, const char *name);
 	uint64_t nr_named, nr_nameless; /* the result; the latter are removed or of snapshots */
 };

@@ -47,7 +47,7 @@ static void print_path(void *ctx, const char *path)
 static void print_snapshot(void *ctx, const char *name)
 {
 	(void)ctx;
-	print_error("cfs fs: snapshot %s keeps a removed file that lacks a part\n", name);
+	print_error("cfs fs: snapshot %s keeps old data that lacks a part\n", name);
 }
 
 int fs_lost_files(struct cli_node *n, const struct fs_args *a)

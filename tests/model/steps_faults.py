@@ -97,7 +97,7 @@ def recover_from_loss(w):
             steps_snapshots.remove(w, fs, snapshot)
 
     def is_clean():
-        # A snapshot keeps a removed file whole, so it can keep a lost part that it does not read.
+        # A snapshot keeps removed files and old blocks whole, so it can keep a lost part that it does not read.
         for fs in w.model.filesystems:
             said = w.lab.cfs(f"fs lost-files {fs.name}", check=False).said
             for snapshot in [name for name in fs.snapshots if f"snapshot {name} keeps" in said]:

@@ -79,6 +79,10 @@ cfs fs set one spread=on spread-after=1s
 fill one
 await_health
 eventually 60 "the scrub is clean" cfs scrub one
+# A copy shares its objects, so the snapshot "cut" has the same ones as old blocks.
+on node1 mv /cluster/one/file /cluster/one/first
+cfs snapshot create one cut
+on node1 sh -ec 'cd /cluster/one; cp first file; : >first; cfs sync'
 cfs snapshot create one old
 for volume in $(says node1 '*[v["name"] for v in s["data_volumes"] if len(v["members"]) == 1]'); do
 	[[ $(cfs fs destroy "$volume" 2>&1) != *"of filesystem one"* ]] || break
@@ -92,9 +96,11 @@ must_fail "/cluster/one/file" cfs scrub one
 on node1 sh -ec 'rm /cluster/one/file; cfs sync'
 must_fail "MISSING" cfs scrub one
 cfs snapshot create one new
-names_snapshot() { [[ $(cfs fs lost-files one 2>&1 | grep -o 'snapshot .* keeps') == "snapshot old keeps" ]]; }
-eventually 30 "lost-files names the snapshot" names_snapshot
+names() { [[ $(cfs fs lost-files one 2>&1 | sed -n 's/.*snapshot \(.*\) keeps.*/\1/p' | xargs) == "$*" ]]; }
+eventually 30 "lost-files names the snapshots" names cut old
 cfs snapshot remove one old
+eventually 30 "lost-files names the snapshot with the old blocks" names cut
+cfs snapshot remove one cut
 eventually 60 "nothing is missing" holds one 'f["data"]["missing"] == 0'
 eventually 60 "the scrub is clean" cfs scrub one
 await_health

@@ -101,6 +101,7 @@ static ssize_t load_block(const struct checksum_update *u, const struct changed_
 static enum block_state check_rest(const struct checksum_update *u, const struct changed_row *r,
 				   const struct patch *p, uint8_t *bytes, ssize_t len)
 {
+	const struct lengths *lengths = u->checksums->lengths;
 	uint64_t start = p->off - p->off % BLOCK_SIZE;
 	enum block_state state;
 
@@ -110,9 +111,14 @@ static enum block_state check_rest(const struct checksum_update *u, const struct
 			       BLOCK_BAD :
 			       BLOCK_UNCHECKED;
 	state = checksum_check_or_correct(u->checksums, &r->row, start, bytes).state;
+	/* Lost bytes without a checksum read as zeros, which a new checksum must not confirm. */
+	if (state == BLOCK_EMPTY &&
+	    (lengths_lacks(lengths, p->ino, start, p->off) ||
+	     lengths_lacks(lengths, p->ino, p->off + p->len, start + BLOCK_SIZE)))
+		return BLOCK_CUT;
 	/* Nothing remains of the last block of the file. */
 	if (state > BLOCK_EMPTY && p->off == start && p->len >= (size_t)len &&
-	    !lengths_lacks(u->checksums->lengths, p->ino, p->off + p->len, start + BLOCK_SIZE))
+	    !lengths_lacks(lengths, p->ino, p->off + p->len, start + BLOCK_SIZE))
 		return BLOCK_EMPTY;
 	return state;
 }

@@ -31,6 +31,8 @@ timeout 1200 "$sim" --seed 151465213
 # A repair meets bytes that no snapshot reads: a shadow's padding, and a removed file's first block.
 timeout 1200 "$sim" --seed 151477400
 timeout 1200 "$sim" --seed 151488350
+# A repair brings back a removed file without its data, and a program writes a part of a block.
+timeout 1200 "$sim" --seed 82560288
 # A node restarts and discards its damaged metadata for a resync, whose source is then restored.
 timeout 1200 "$sim" --seed 39 --scenario crossed/manifest,old-backup
 # A write changes a part of a block that only one replica has intact, and all lose power.

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "cfsd/store/checksum.h"
 #include "cfsd/store/store_length.h"
 #include "common/log.h"
 #include "fs/inode/blocks.h"
@@ -113,6 +114,20 @@ Test(lengths, a_file_with_an_inline_part_is_whole_once_the_rest_is_written_again
 		cr_assert_eq(apply(s, &t, EPOCH), 0);
 	}
 	cr_assert_not(damage_is_known(s));
+}
+
+Test(lengths, a_write_into_a_lost_block_without_a_checksum_does_not_confirm_the_rest)
+{
+	struct block_check check;
+	char block[BLOCK_SIZE];
+
+	cr_assert_eq(checksums_delete_some(store_meta(s), INO, 0, UINT64_MAX), 0);
+	damage(0);
+	for (uint64_t off = 1000; off <= 2000; off += 1000) {
+		cr_assert_eq(put(INO, off, 100, false, SIZE), 0);
+		cr_assert_eq(store_read_blocks(s, INO, 0, 1, block, &check), 0);
+		cr_assert_eq(check.state, BLOCK_CUT);
+	}
 }
 
 Test(lengths, holes_and_truncations_are_no_damage)

@@ -17,7 +17,8 @@ count_in_log() { lab log "$1" | grep -cE "$2" || true; }	# NODE PATTERN
 has_logged() { (($(count_in_log "$1" "$2") > $3)); }		# NODE PATTERN COUNT-BEFORE
 text() { (set +o pipefail; yes "$1" | head -c $SIZE); }
 make_file() { text "$2" | on node3 sh -c "cat >$1/$2"; }	# DIRECTORY NAME
-backing() { on "${2:-node1}" grep -rlx "$1" /var/lib/cfs/fs --include='????????????????' --exclude=0000000000000000; }	# TEXT [NODE]
+# The files 0 and 1 are the redo file and the intent log, which can have the same bytes.
+backing() { on "${2:-node1}" grep -rlx "$1" /var/lib/cfs/fs --include='????????????????' --exclude='000000000000000[01]'; }	# TEXT [NODE]
 is_right() { on node3 head -c $SIZE "/cluster/$1" | cmp - <(text "$2") || fail "$1 is wrong"; }	# NAME TEXT
 drop_cached_tables() { on node1 sh -c 'sync -f /var/lib/cfs; for f in /var/lib/cfs/fs/*/meta/*.ldb; do dd if=$f iflag=nocache count=0 status=none; done'; }
 

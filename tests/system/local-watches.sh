@@ -97,7 +97,15 @@ agree
 
 step "no event is lost or repeated in a move"
 on node1 "${user[@]}" setsid -f bash -c 'until [ -e enough ]; do echo >other/$((++i)); sleep 0.02; done; rm enough'
-for node in node2 home node3 node2 home node2; do move_to $node; done
+# On a busy machine the job falls behind, and CFS then refuses the move. That must lose no event either.
+moves_if_caught_up() # NODE
+{
+	local said
+	said=$(move_to "$1" 2>&1) && return
+	[[ $said == *"has not read all its inotify events"* ]] || fail "the move to $1 said: $said"
+	return 1
+}
+for node in node2 home node3 node2 home node2; do eventually 20 "it moves to $node" moves_if_caught_up $node; done
 as_user 'touch enough; while [ -e enough ]; do sleep 0.1; done'
 agree
 

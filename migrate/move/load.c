@@ -29,7 +29,7 @@
 #include "migrate/move/cpu_check.h"
 #include "migrate/plan/files.h"
 #include "migrate/dump/images.h"
-#include "migrate/dump/long_work.h"
+#include "common/process/long_work.h"
 #include "migrate/files/stale_copies.h"
 #include "migrate/guest/context.h"
 #include "migrate/guest/quorum.h"

@@ -25,7 +25,7 @@
 #include "migrate/plan/replaced.h"
 #include "migrate/process/cgroup.h"
 #include "migrate/process/rights.h"
-#include "migrate/dump/long_work.h"
+#include "common/process/long_work.h"
 #include "migrate/dump/saved_dir.h"
 #include "migrate/dump/temp_snapshots.h"
 #include "migrate/move/file_copy.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Work whose length a user decides. In libuv's pool, four of them would hold up all other users. */
-#ifndef CFS_MIGRATE_DUMP_LONG_WORK_H
-#define CFS_MIGRATE_DUMP_LONG_WORK_H
+#ifndef CFS_COMMON_PROCESS_LONG_WORK_H
+#define CFS_COMMON_PROCESS_LONG_WORK_H
 
 #include <uv.h>
 

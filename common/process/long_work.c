@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "migrate/dump/long_work.h"
+#include "common/process/long_work.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Work whose length a user decides. In libuv's pool, four of them would hold up all other users. */
+/* Work whose length a user or a peer decides. In libuv's pool, four would hold up all the rest. */
 #ifndef CFS_COMMON_PROCESS_LONG_WORK_H
 #define CFS_COMMON_PROCESS_LONG_WORK_H
 

@@ -9,7 +9,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "wire/rdma/connector.h"
+#include "common/process/long_work.h"
+#include "wire/rdma/queue_pair.h"
 #include "wire/tcp/tcp_internal.h"
 #include "wire/tcp/tcp_pace.h"
 
@@ -19,8 +20,11 @@ struct rdma_link {
 	struct rdma_flow flow;
 	uv_poll_t poll;
 	uv_timer_t timer;
-	unsigned nr_users; /* its two handles, and the connector */
-	bool is_connecting; /* the connector has the queue pair */
+	unsigned nr_users; /* its two handles, and `connecting` */
+	uv_work_t connecting;
+	struct wire_rdma_address peer;
+	int connect_status;
+	bool is_connecting; /* that thread has the queue pair */
 	bool is_connected; /* the peer has a queue pair too, and accepts markers */
 	bool is_active; /* the stream sends on it */
 	bool is_waiting; /* for credits: stream->sending is the link's, from `sending_done` on */
@@ -396,13 +400,21 @@ static void start_link(struct rdma_link *link, int r)
 	start_ticks(link);
 }
 
-static void on_connected(void *ctx, int status)
+/* [thread] On RoCE this call waits a second for the hardware address of a silent peer. */
+static void connect_queue_pair(uv_work_t *work)
 {
-	struct rdma_link *link = ctx;
+	struct rdma_link *link = work->data;
+
+	link->connect_status = link->queue_pair->ops->connect(link->queue_pair, &link->peer);
+}
+
+static void on_connected(uv_work_t *work, int status)
+{
+	struct rdma_link *link = work->data;
 
 	link->is_connecting = false;
 	if (link->stream)
-		start_link(link, status);
+		start_link(link, status ?: link->connect_status);
 	link_unref(link);
 }
 
@@ -414,7 +426,9 @@ enum rdma_obstacle tcp_rdma_connect(struct stream *s, const struct wire_rdma_add
 	if (!link)
 		return RDMA_NO_PATH;
 	link->is_connected = peer_is_connected;
-	if (rdma_connect_start(s->tcp->loop, link->queue_pair, peer, on_connected, link) < 0) {
+	link->peer = *peer;
+	link->connecting.data = link;
+	if (long_work_queue(s->tcp->loop, &link->connecting, connect_queue_pair, on_connected)) {
 		leave(s, RDMA_MARKER_FAILED);
 		return RDMA_DEVICE_ERROR;
 	}

@@ -157,13 +157,10 @@ static void on_facts(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const
 
 static void on_clock(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
-	struct timespec now;
-
 	(void)ctx;
 	(void)conn;
 	(void)msg;
-	clock_gettime(CLOCK_REALTIME, &now);
-	rpc_reply(rq, 0, &(struct msg_node_clock_rep){ (uint64_t)nsec_of(now) });
+	rpc_reply(rq, 0, &(struct msg_node_clock_rep){ nsec_now() });
 }
 
 void facts_init(struct facts *f, uv_loop_t *loop, struct rpc *rpc, const char *state_dir,

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/nsec.h"
 
 int boot_id(char ret_id[BOOT_ID_LEN])
 {
@@ -17,10 +18,7 @@ int boot_id(char ret_id[BOOT_ID_LEN])
 
 uint64_t boot_time_ms(void)
 {
-	struct timespec ts;
-
-	clock_gettime(CLOCK_BOOTTIME, &ts);
-	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
+	return clock_ns(CLOCK_BOOTTIME) / 1000000;
 }
 
 bool machine_is_stopping(void)

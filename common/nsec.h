@@ -27,12 +27,17 @@ static inline struct timespec nsec_to_timespec(uint64_t ns)
 	return (struct timespec){ .tv_sec = rest < 0 ? sec - 1 : sec, .tv_nsec = rest < 0 ? rest + NSEC_PER_SEC : rest };
 }
 
-static inline uint64_t nsec_now(void)
+static inline uint64_t clock_ns(clockid_t clock)
 {
 	struct timespec ts;
 
-	clock_gettime(CLOCK_REALTIME, &ts);
+	clock_gettime(clock, &ts);
 	return nsec_of(ts);
+}
+
+static inline uint64_t nsec_now(void)
+{
+	return clock_ns(CLOCK_REALTIME);
 }
 
 #endif

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/nsec.h"
 
 enum { FIRST_READ = 4096 };
 
@@ -320,4 +321,10 @@ int proc_exe(pid_t pid, char *ret_path, size_t size)
 	if ((size_t)n > suffix && !strcmp(ret_path + n - suffix, deleted))
 		ret_path[(size_t)n - suffix] = 0;
 	return 0;
+}
+
+uint64_t proc_age_ns(uint64_t start_ticks)
+{
+	return clock_ns(CLOCK_BOOTTIME) -
+	       start_ticks * (uint64_t)(NSEC_PER_SEC / sysconf(_SC_CLK_TCK));
 }

@@ -16,6 +16,9 @@
 #define PROC_PATH(...) proc_path((char[PROC_PATH_SIZE]){ 0 }, "/proc/" __VA_ARGS__)
 #define FD_PATH(fd) PROC_PATH("self/fd/%d", fd)
 
+/* The nanoseconds since the start of a process, which stat(5) gives as START_TICKS. */
+uint64_t proc_age_ns(uint64_t start_ticks);
+
 enum { PROC_PATH_SIZE = 128 };
 /* For the macros. Keeps errno. A path that does not fit becomes "", which names no file. */
 const char *proc_path(char *buf, const char *fmt, ...) __attribute__((format(printf, 2, 3)));

@@ -7,11 +7,11 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "common/boot.h"
 #include "common/cleanup.h"
 #include "common/encoding/json.h"
 #include "common/escape.h"
 #include "common/file.h"
+#include "common/nsec.h"
 #include "common/proc.h"
 #include "common/text_file.h"
 #include "migrate/guest/guest_lease.h"
@@ -81,10 +81,9 @@ struct children {
 /* A loop that polls stays below these: 1 s of processor time, and 1 % of its age. */
 static bool is_busy(const struct tree_proc *p)
 {
-	const uint64_t run_ms = tree_process_run_ns(p->pid) / 1000000;
-	const uint64_t start_ms = p->start * 1000 / (uint64_t)sysconf(_SC_CLK_TCK);
+	const uint64_t run_ns = tree_process_run_ns(p->pid);
 
-	return run_ms >= 1000 && start_ms + run_ms * 100 >= boot_time_ms();
+	return run_ns >= NSEC_PER_SEC && run_ns >= proc_age_ns(p->start) / 100;
 }
 
 static struct children children_of(pid_t pid)

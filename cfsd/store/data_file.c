@@ -36,6 +36,7 @@
 #include "common/log.h"
 #include "common/disk/async_write.h"
 #include "common/disk/uncached.h"
+#include "common/nsec.h"
 #include "fs/inode/inode.h"
 
 enum { OPEN_MAX_FILES = 256, PATH_LEN = DATA_PATH_LEN };
@@ -648,14 +649,6 @@ static int file_list(struct data *data, struct data_item **ret_files, size_t *re
 	return 0;
 }
 
-static int64_t now_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC_COARSE, &ts);
-	return ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
-}
-
 /* Lock held. */
 static int ask_space(struct data_file *d, int64_t now)
 {
@@ -680,7 +673,7 @@ static int file_space(struct data *data, uint64_t *ret_total, uint64_t *ret_free
 {
 	struct data_file *d = (struct data_file *)data;
 	LOCK_SCOPE(&d->lock);
-	int64_t now = now_ms();
+	int64_t now = (int64_t)(clock_ns(CLOCK_MONOTONIC_COARSE) / 1000000);
 	int r = 0;
 
 	if (!d->asked_ms || d->written >= SPACE_BYTES || now - d->asked_ms >= SPACE_MS || d->free < SPACE_BYTES)

@@ -16,6 +16,7 @@
 #include "common/bytes.h"
 #include "common/hash.h"
 #include "common/log.h"
+#include "common/nsec.h"
 #include "fs/inode/blocks.h"
 #include "fs/inode/inode.h"
 #include "fs/ops/content.h"
@@ -540,14 +541,6 @@ int lengths_recover(struct lengths *l, bool has_marks)
 
 /* ---- files of an older version ---- */
 
-static int64_t now_us(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return ts.tv_sec * 1000000 + ts.tv_nsec / 1000;
-}
-
 static int adopt(struct lengths *l, const struct inode *in, uint64_t lsn, struct batch *b)
 {
 	uint64_t bytes = 0;
@@ -567,12 +560,13 @@ int lengths_adopt(struct lengths *l, uint64_t lsn)
 {
 	const struct fs_view view = meta_view(l->meta);
 	VIEW_SCAN(s, &view, KEY_INODE(l->next_adopted), VIEW_SAME_KIND);
-	int64_t until = now_us() + ADOPT_US;
+	uint64_t until = clock_ns(CLOCK_MONOTONIC) + ADOPT_US * 1000;
 	uint64_t next = l->next_adopted;
 	struct inode in;
 	BATCH_SCOPE(b);
 
-	for (unsigned int i = 0; next && i < ADOPT_INODES && (!i || now_us() < until); i++) {
+	for (unsigned int i = 0;
+	     next && i < ADOPT_INODES && (!i || clock_ns(CLOCK_MONOTONIC) < until); i++) {
 		next = view_next(&s) && s.number ? s.number + 1 : 0;
 		if (next && !inode_decode(s.number, s.at.val, s.at.vlen, &in) && S_ISREG(in.mode) &&
 		    in.layout != INODE_INLINE)

@@ -13,16 +13,8 @@ struct asking {
 	struct sample {
 		unsigned nr;
 		int64_t sent_ms;
-	} *samples; /* for each node */
+	} * samples; /* for each node */
 };
-
-static int64_t date_ms(void)
-{
-	struct timespec now;
-
-	clock_gettime(CLOCK_REALTIME, &now);
-	return (int64_t)nsec_of(now) / MS;
-}
 
 static uint32_t if_up(void *ctx, size_t node)
 {
@@ -53,7 +45,7 @@ static const void *next_sample(void *ctx, size_t node)
 	static const struct msg_node_clock_req req;
 	struct sample *sample = &((struct asking *)ctx)->samples[node];
 
-	sample->sent_ms = date_ms();
+	sample->sent_ms = (int64_t)nsec_now() / MS;
 	return sample->nr++ < CLOCK_SAMPLES ? &req : NULL;
 }
 
@@ -63,7 +55,8 @@ static void take_sample(void *ctx, size_t node, const void *reply)
 	const struct msg_node_clock_rep *rep = reply;
 	const struct asking *a = ctx;
 	struct doctor_node *n = &a->d->nodes[node];
-	int64_t sent_ms = a->samples[node].sent_ms, margin_ms = (date_ms() - sent_ms) / 2 + 1;
+	int64_t sent_ms = a->samples[node].sent_ms,
+		margin_ms = ((int64_t)nsec_now() / MS - sent_ms) / 2 + 1;
 
 	if (n->has_clock && margin_ms >= n->clock_margin_ms)
 		return;

@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "common/escape.h"
+#include "common/nsec.h"
 #include "wire/text.h"
 
 #define LAST_KEY "reason"
@@ -48,14 +49,11 @@ bool event_has_hooks(const char *name)
 
 void event_begin(struct event_draft *d, enum event_kind kind)
 {
-	struct timespec now;
-
-	clock_gettime(CLOCK_REALTIME, &now);
 	d->kind = kind;
 	d->is_restricted = false;
 	d->keeper = 0;
 	d->event = (struct event){
-		.time_us = (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000,
+		.time_us = nsec_now() / 1000,
 		.public_len = (uint16_t)snprintf(d->text, sizeof(d->text), "%s", kinds[kind].name),
 		.text = d->text,
 	};

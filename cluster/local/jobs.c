@@ -18,6 +18,7 @@
 #include "common/dir.h"
 #include "common/file.h"
 #include "common/hash.h"
+#include "common/nsec.h"
 #include "common/proc.h"
 
 /* Directory times have the grain of the kernel's tick: a change this soon after a look may not show. */
@@ -448,7 +449,6 @@ static int load_dir(struct jobs *jobs, const char *path, int (*load)(struct jobs
 /* Returns 1 when the directory has changed since *MTIME, which then holds what to remember. */
 static int dir_changed(const char *path, int64_t *mtime)
 {
-	struct timespec now;
 	struct stat st;
 	int64_t seen = 0;
 
@@ -458,8 +458,7 @@ static int dir_changed(const char *path, int64_t *mtime)
 		return -errno;
 	if (seen == *mtime)
 		return 0;
-	clock_gettime(CLOCK_REALTIME, &now);
-	*mtime = (int64_t)now.tv_sec * 1000000000 + now.tv_nsec - seen < GRAIN_NS ? -1 : seen;
+	*mtime = (int64_t)nsec_now() - seen < GRAIN_NS ? -1 : seen;
 	return 1;
 }
 

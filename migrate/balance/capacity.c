@@ -10,6 +10,7 @@
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/input.h"
+#include "common/nsec.h"
 #include "common/proc.h"
 #include "migrate/process/cgroup.h"
 
@@ -97,25 +98,18 @@ void capacity_read(struct node_load *n)
 	apply_own_cgroup_v1(n);
 }
 
-static uint64_t thread_time_ns(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_THREAD_CPUTIME_ID, &ts);
-	return (uint64_t)ts.tv_sec * 1000000000 + (uint64_t)ts.tv_nsec;
-}
-
 /* Each step needs the one before, so the compiler and a busy sibling thread hardly matter. */
 static uint32_t measure_once(void)
 {
-	const uint64_t start_ns = thread_time_ns();
+	const uint64_t start_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID);
 	uint64_t x = start_ns;
 
 	for (int i = 0; i < SPEED_ROUNDS; i++) {
 		x = (x ^ x >> 29) * UINT64_C(6364136223846793005);
 		__asm__ volatile("" : "+r"(x));
 	}
-	return (uint32_t)(UINT64_C(1000000) * SPEED_ROUNDS / (thread_time_ns() - start_ns + 1000)) +
+	return (uint32_t)(UINT64_C(1000000) * SPEED_ROUNDS /
+			  (clock_ns(CLOCK_THREAD_CPUTIME_ID) - start_ns + 1000)) +
 	       1;
 }
 

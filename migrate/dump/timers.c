@@ -14,6 +14,7 @@
 #include "common/cleanup.h"
 #include "common/dir.h"
 #include "common/file.h"
+#include "common/nsec.h"
 #include "common/text_file.h"
 #include "migrate/process/held.h"
 
@@ -81,14 +82,6 @@ void timers_rearm(pid_t pid)
 
 /* ---- deadlines on the wall clock ---- */
 
-static uint64_t wall_clock_ns(void)
-{
-	struct timespec now;
-
-	clock_gettime(CLOCK_REALTIME, &now);
-	return ns_of(now);
-}
-
 static bool has_deadline(struct timer t)
 {
 	return (t.clock == CLOCK_REALTIME || t.clock == CLOCK_REALTIME_ALARM) && t.flags & TFD_TIMER_ABSTIME &&
@@ -106,9 +99,9 @@ static uint64_t read_deadline(pid_t pid, int fd)
 	do {
 		/* This call brings the ticks of a periodic timer up to date, and starts its next period. */
 		syscall(SYS_timerfd_gettime, timer, &t.its);
-		before = wall_clock_ns();
+		before = nsec_now();
 		t = read_timer(pid, fd);
-		now = wall_clock_ns();
+		now = nsec_now();
 	} while ((stands(&t) || now - before > READ_MAX_NS) && ++tries < READ_TRIES);
 	return now + ns_of(t.its.it_value) - (t.ticks - stands(&t)) * ns_of(t.its.it_interval);
 }

@@ -68,14 +68,6 @@ struct mirror {
 
 #define FOREACH_LOCK(m, l) for (struct mirrored *l = (m)->v; l < (m)->v + HOME_LOCKS_MAX; l++)
 
-static uint64_t clock_ns(clockid_t clock)
-{
-	struct timespec ts;
-
-	clock_gettime(clock, &ts);
-	return nsec_of(ts);
-}
-
 bool mirror_has_warned(const struct mirror_check *check, uint64_t ino)
 {
 	const struct mirror *m = check->mirror;

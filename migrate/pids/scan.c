@@ -35,11 +35,6 @@ static bool is_helper(const struct proc_stat *stat)
 		strcmp(stat->name, "cfs-stub") != 0);
 }
 
-static uint64_t now_ticks(void)
-{
-	return boot_time_ms() * (uint64_t)sysconf(_SC_CLK_TCK) / 1000;
-}
-
 static uint64_t mix(uint64_t hash, const void *bytes, size_t len)
 {
 	for (size_t i = 0; i < len; i++)
@@ -82,8 +77,7 @@ int home_process_read(uint32_t pid, struct home_process *ret_process)
 		.saved_uid = status.uid[PROC_ID_SAVED],
 		.is_minor = is_ours || status.ns_depth > 1,
 		.is_nested = !is_ours && status.ns_depth > 1,
-		.is_young = stat.start_ticks + YOUNG_MS * (uint64_t)sysconf(_SC_CLK_TCK) / 1000 >
-			    now_ticks(),
+		.is_young = proc_age_ns(stat.start_ticks) / 1000000 < YOUNG_MS,
 		.start_ticks = stat.start_ticks,
 		.looks = looks_of(&stat, &status, text),
 	};
@@ -130,7 +124,7 @@ static bool read_last_pid(struct home_view *view, bool is_outdated)
 {
 	const uint32_t before = view->settled_pid;
 
-	view->now_ticks = now_ticks();
+	view->now_ticks = boot_time_ms() * (uint64_t)sysconf(_SC_CLK_TCK) / 1000;
 	view->settled_pid = view->last_pid;
 	view->last_pid = (uint32_t)text_file_number("/proc/sys/kernel/ns_last_pid", "", 10);
 	if (is_outdated) {

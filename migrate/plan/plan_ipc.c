@@ -12,6 +12,7 @@
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/nsec.h"
+#include "common/proc.h"
 #include "migrate/process/ipc.h"
 #include "migrate/process/job_ipc.h"
 #include "migrate/process/segment.h"
@@ -76,11 +77,7 @@ static void note_waiters(pid_t pid, struct ipc_objects *objects)
 
 static time_t start_of(const struct tree_proc *p)
 {
-	uint64_t tick_ns = NSEC_PER_SEC / (uint64_t)sysconf(_SC_CLK_TCK);
-	struct timespec up;
-
-	clock_gettime(CLOCK_BOOTTIME, &up);
-	return (time_t)((nsec_now() - nsec_of(up) + p->start * tick_ns - SLACK_NS) / NSEC_PER_SEC);
+	return (time_t)((nsec_now() - proc_age_ns(p->start) - SLACK_NS) / NSEC_PER_SEC);
 }
 
 static void check_possible_uses(pid_t pid, time_t since_s, const struct ipc_objects *objects,

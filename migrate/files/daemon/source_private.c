@@ -67,14 +67,6 @@ static void choice_release(struct choice *c)
 	cleanup_close_p(&c->root);
 }
 
-static uint64_t begin_of(const struct tree *t)
-{
-	struct timespec up;
-
-	clock_gettime(CLOCK_BOOTTIME, &up);
-	return nsec_now() - nsec_of(up) + t->procs[0].start * TICK_NS - SLACK_NS;
-}
-
 static uint64_t cost_of(const struct wire_pfile *f)
 {
 	return S_ISREG(f->mode) && f->blocks ? 512 * f->blocks : FILE_COST;
@@ -319,7 +311,7 @@ static int choose_all(struct choice *c, struct source *s, struct reasons *reason
 	int r;
 
 	*c = (struct choice){
-		.s = s, .dirs = dirs, .reasons = reasons, .root = private_root(s->p.root), .since = begin_of(&s->tree), .max = s->p.kind == SOURCE_CHECKPOINT ? SAVED_MAX : PRIVATE_MAX
+		.s = s, .dirs = dirs, .reasons = reasons, .root = private_root(s->p.root), .since = nsec_now() - proc_age_ns(s->tree.procs[0].start) - SLACK_NS, .max = s->p.kind == SOURCE_CHECKPOINT ? SAVED_MAX : PRIVATE_MAX
 	};
 	if (s->p.kind == SOURCE_CHECKPOINT && *s->images_path)
 		c->needs_all = !written_load(s->images_path, &c->written, &c->written_len) || s->p.save_ends ||

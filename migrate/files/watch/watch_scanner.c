@@ -40,14 +40,6 @@ struct watch_scanner {
 	struct scan last;
 };
 
-static int64_t clock_ns(clockid_t clock)
-{
-	struct timespec ts;
-
-	clock_gettime(clock, &ts);
-	return (int64_t)nsec_of(ts);
-}
-
 static void wait_until(struct watch_scanner *s, int64_t end_ns)
 {
 	const struct timespec end = nsec_to_timespec((uint64_t)end_ns);
@@ -127,13 +119,13 @@ static bool publish(struct watch_scanner *s, struct scan *found, int64_t start_n
 
 static void scan_once(struct watch_scanner *s)
 {
-	const int64_t start_ns = clock_ns(CLOCK_MONOTONIC);
-	int64_t cost_ns = -clock_ns(CLOCK_THREAD_CPUTIME_ID);
+	const int64_t start_ns = (int64_t)clock_ns(CLOCK_MONOTONIC);
+	int64_t cost_ns = -(int64_t)clock_ns(CLOCK_THREAD_CPUTIME_ID);
 	struct scan found = { 0 };
 	struct statfs unused;
 	bool is_news = !look(s, &found);
 
-	cost_ns += clock_ns(CLOCK_THREAD_CPUTIME_ID);
+	cost_ns += (int64_t)clock_ns(CLOCK_THREAD_CPUTIME_ID);
 	pthread_mutex_lock(&s->lock);
 	is_news = is_news && publish(s, &found, start_ns);
 	s->solvent_ns = MAX(s->solvent_ns, start_ns - SHARE * SAVINGS_MAX_NS) + SHARE * cost_ns;
@@ -157,7 +149,7 @@ static bool await_turn(struct watch_scanner *s)
 {
 	LOCK_SCOPE(&s->lock);
 	while (!s->is_stopping) {
-		const int64_t now_ns = clock_ns(CLOCK_MONOTONIC);
+		const int64_t now_ns = (int64_t)clock_ns(CLOCK_MONOTONIC);
 
 		if (now_ns >= s->due_ns && !is_needless(s))
 			break;
@@ -218,7 +210,7 @@ void watch_scanner_begin(struct watch_scanner *s, uint64_t dev)
 
 void watch_scanner_ask(struct watch_scanner *s, enum scan_urgency urgency)
 {
-	const int64_t now_ns = clock_ns(CLOCK_MONOTONIC);
+	const int64_t now_ns = (int64_t)clock_ns(CLOCK_MONOTONIC);
 	const int64_t due_ns = now_ns + (urgency == SCAN_SOON ? SOON_NS : 0);
 	const int64_t reserve_ns = urgency == SCAN_SOON ? SHARE * SAVINGS_MAX_NS / 2 : 0;
 	const int64_t end_ns = now_ns + (urgency == SCAN_NOW ? LONG_WAIT_NS : BRIEF_WAIT_NS);
@@ -231,7 +223,8 @@ void watch_scanner_ask(struct watch_scanner *s, enum scan_urgency urgency)
 		s->due_ns = due_ns;
 		pthread_cond_broadcast(&s->changed);
 	}
-	while (urgency != SCAN_SOON && s->scanned_ns < now_ns && clock_ns(CLOCK_MONOTONIC) < end_ns)
+	while (urgency != SCAN_SOON && s->scanned_ns < now_ns &&
+	       (int64_t)clock_ns(CLOCK_MONOTONIC) < end_ns)
 		wait_until(s, end_ns);
 	/* A scan that is stuck must not hold up each request. */
 	if (urgency != SCAN_SOON && s->scanned_ns < now_ns)

@@ -485,13 +485,9 @@ static void restored(struct target *t)
 /* The cfs-job was started by move_begin, before the source began to count. */
 static uint32_t ms_since_start(pid_t job)
 {
-	struct timespec now;
 	struct proc_stat st;
 
-	if (proc_stat_read(job, &st) || clock_gettime(CLOCK_BOOTTIME, &now))
-		return 0;
-	return (uint32_t)((uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000 -
-			  st.start_ticks * 1000 / (uint64_t)sysconf(_SC_CLK_TCK));
+	return proc_stat_read(job, &st) ? 0 : (uint32_t)(proc_age_ns(st.start_ticks) / 1000000);
 }
 
 static void resume(struct target *t)

@@ -23,11 +23,6 @@ void ledger_release(struct ledger *l)
 		close_account(l, l->accounts);
 }
 
-struct account *ledger_find(const struct ledger *l, struct quota_id id)
-{
-	return HASH_LOOKUP(l->accounts, id, id);
-}
-
 struct account *ledger_open(struct ledger *l, struct quota_id id)
 {
 	l->has_news = true;

@@ -55,8 +55,6 @@ enum ledger_verdict {
 };
 
 void ledger_release(struct ledger *l);
-/* NULL: there is none. */
-struct account *ledger_find(const struct ledger *l, struct quota_id id);
 /* NULL: no memory. */
 struct account *ledger_open(struct ledger *l, struct quota_id id);
 /* Records up to COMMITTED are answered. Accounts that nobody needs go. */

@@ -91,7 +91,7 @@ struct ldb_reader {
 	const uint8_t *p;
 	size_t len, pos;
 	uint8_t *buf; /* of a record in several pieces */
-	size_t buf_len, cap;
+	size_t buf_len;
 	uint32_t crc[256];
 };
 

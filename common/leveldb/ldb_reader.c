@@ -9,6 +9,7 @@
 #include <sys/param.h>
 #include <sys/types.h>
 
+#include "common/array.h"
 #include "common/bytes.h"
 #include "common/leveldb/ldb_log.h"
 
@@ -196,15 +197,8 @@ static enum piece next_piece(struct ldb_reader *r, const uint8_t **ret_data, siz
 
 static int keep(struct ldb_reader *r, const uint8_t *data, size_t len)
 {
-	if (r->buf_len + len > r->cap) {
-		size_t cap = 2 * (r->buf_len + len);
-		uint8_t *more = realloc(r->buf, cap);
-
-		if (!more)
-			return -ENOMEM;
-		r->buf = more;
-		r->cap = cap;
-	}
+	if (ARRAY_RESERVE(r->buf, r->buf_len + len))
+		return -ENOMEM;
 	if (len)
 		memcpy(r->buf + r->buf_len, data, len);
 	r->buf_len += len;

@@ -5,6 +5,8 @@
 
 #include "fs/kv/quota_charge.h"
 
+#include "common/array.h"
+
 void quota_charges_clear(struct quota_charges *c)
 {
 	c->nr = 0;
@@ -15,20 +17,12 @@ void quota_charges_clear(struct quota_charges *c)
 /* NULL: no memory, noted. */
 static struct quota_charge *charge_of(struct quota_charges *c, enum quota_type type, uint32_t id)
 {
-	enum { STEP = 12 };
-	struct quota_charge *more;
-
 	for (size_t i = 0; i < c->nr; i++)
 		if (c->of[i].type == type && c->of[i].id == id)
 			return &c->of[i];
-	if (c->nr == c->cap) {
-		more = realloc(c->of, (c->cap + STEP) * sizeof(*more));
-		if (!more) {
-			c->err = -ENOMEM;
-			return NULL;
-		}
-		c->of = more;
-		c->cap += STEP;
+	if (ARRAY_RESERVE(c->of, c->nr + 1)) {
+		c->err = -ENOMEM;
+		return NULL;
 	}
 	c->of[c->nr] = (struct quota_charge){ .type = type, .id = id };
 	return &c->of[c->nr++];

@@ -41,7 +41,7 @@ struct quota_charge {
  */
 struct quota_charges {
 	struct quota_charge *of;
-	size_t nr, cap;
+	size_t nr;
 	int err; /* sticky -ENOMEM */
 	uint64_t session; /* who does it, and uses up first what it was promised; 0: nobody who was
 			     promised anything */

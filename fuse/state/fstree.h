@@ -132,12 +132,6 @@ static inline uint64_t fstree_st_ino(const struct fstree *t, uint64_t ino)
 	return !t->m->conf.inode32 ? junction_st_ino(t->fs, ino) : t->m->alone ? ino : inode32_narrow(t->fs, ino);
 }
 
-/* What ST_INO of a file in this mount would be without the option inode32. */
-static inline uint64_t fstree_usual_st_ino(const struct fstree *t, uint64_t st_ino)
-{
-	return !t->m->conf.inode32 ? st_ino : t->m->alone ? junction_st_ino(t->fs, st_ino) : inode32_widen(st_ino);
-}
-
 /* The kernel is about to be given INO. 0, or -EOVERFLOW: the filesystems that have had this tag have used its numbers up. */
 static inline int fstree_give_ino(struct fstree *t, uint64_t ino)
 {

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "common/array.h"
 #include "common/cleanup.h"
 #include "migrate/deputy/stdio.h"
 
@@ -21,15 +22,12 @@ bool replay_has_pending(const struct replay *r)
 
 static void record(struct replay *r, const void *buf, size_t len)
 {
-	char *bigger = r->len + len > REPLAY_MAX_MIB << 20 ? NULL : realloc(r->copy, r->len + len);
-
-	if (!bigger) {
+	if (r->len + len > REPLAY_MAX_MIB << 20 || ARRAY_RESERVE(r->copy, r->len + len)) {
 		free(r->copy);
 		*r = (struct replay){ .mode = REPLAY_OVERFLOW };
 		return;
 	}
-	memcpy(bigger + r->len, buf, len);
-	r->copy = bigger;
+	memcpy(r->copy + r->len, buf, len);
 	r->pos = r->len += len;
 }
 

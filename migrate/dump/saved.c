@@ -13,9 +13,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/array.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/file.h"
+#include "common/proc.h"
 #include "wire/tls/tls.h"
 
 #define BLOCK (1u << 20)
@@ -137,10 +139,7 @@ static bool copied_there(int from, int to)
 /* A new descriptor, or -1 if FD can be read already. */
 static int reopen_to_read(int fd)
 {
-	char path[64];
-
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
-	return (fcntl(fd, F_GETFL) & O_ACCMODE) == O_WRONLY ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+	return (fcntl(fd, F_GETFL) & O_ACCMODE) == O_WRONLY ? open(FD_PATH(fd), O_RDONLY | O_CLOEXEC) : -1;
 }
 
 int saved_copy(int from, int to)
@@ -200,16 +199,14 @@ static int make_file(const struct saved *s, const char *name)
 /* FROM becomes contents of FD, unless that is the same. */
 static int add_to_list(struct saved *s, const char *name, int from, int fd)
 {
-	char hex[HEX_LEN + 1], *longer;
+	char hex[HEX_LEN + 1];
 	uint64_t size;
 	int r = strlen(name) >= NAME_LEN ? -ENAMETOOLONG : pass(from, fd == from ? -1 : fd, s->skips_zeros, UINT64_MAX, hex, &size);
 
 	if (!r && fsync(fd))
 		r = -errno;
-	longer = r ? NULL : realloc(s->list, s->len + HEX_LEN + NAME_LEN + 24);
-	if (!longer)
+	if (r || ARRAY_RESERVE(s->list, s->len + HEX_LEN + NAME_LEN + 24))
 		return r ? r : -ENOMEM;
-	s->list = longer;
 	s->len += (size_t)sprintf(s->list + s->len, "%s %" PRIu64 " %s\n", hex, size, name);
 	return 0;
 }

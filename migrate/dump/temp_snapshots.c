@@ -17,6 +17,7 @@
 #include "cluster/config/junction.h"
 #include "common/cleanup.h"
 #include "common/log.h"
+#include "common/proc.h"
 #include "common/worker.h"
 #include "wire/snapshot.h"
 
@@ -136,7 +137,6 @@ int temp_snapshot_open(const struct temp_snapshot *s, const char *path, bool is_
 	_cleanup_close_ int root = open("/", O_PATH | O_DIRECTORY | O_CLOEXEC), found = -1;
 	const char *name = is_dir ? strchr(path, 0) : strrchr(path, '/');
 	_cleanup_free_ char *old = NULL;
-	char link[64];
 	int fd;
 
 	if (!name || asprintf(&old, "%.*s/" SNAPSHOT_TEMPORARY_DIR "%s%s", (int)(name - path), path,
@@ -145,8 +145,7 @@ int temp_snapshot_open(const struct temp_snapshot *s, const char *path, bool is_
 	found = rights_find(rights, root, old, R_OK);
 	if (found < 0)
 		return found;
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", found);
-	fd = open(link, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	fd = open(FD_PATH(found), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 	return fd < 0 ? -errno : fd;
 }
 

@@ -333,7 +333,6 @@ static int ask_home(struct mirror *m, const struct mirrored *l)
 static void take(struct mirror *m, struct mirrored *l)
 {
 	int r = ask_home(m, l);
-	char path[64];
 
 	/* A lock that is gone by the next scan is not worth a file. */
 	if (r == -ENOENT && l->is_new)
@@ -342,9 +341,8 @@ static void take(struct mirror *m, struct mirrored *l)
 		r = create_at_home(m, l);
 		r = r ? r : ask_home(m, l);
 	}
-	held_path(&l->fd, path, sizeof(path));
 	if (!r && l->pin < 0 && (!m->homefs || l->fd.dev == m->homefs))
-		l->pin = open(path, O_PATH | O_CLOEXEC);
+		l->pin = open(HELD_PATH(&l->fd), O_PATH | O_CLOEXEC);
 	if (r && l->pin >= 0)
 		close(TAKE_FD(l->pin));
 	l->due_ns = r == -EAGAIN ? 0 : clock_ns(CLOCK_MONOTONIC) + RENEW_NS;

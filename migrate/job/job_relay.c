@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/array.h"
 #include "common/cleanup.h"
 #include "common/dir.h"
 #include "common/proc.h"
@@ -138,11 +139,8 @@ int relay_out_drain(struct relay_out *out)
 	if (out->fd < 0)
 		return 0;
 	do {
-		uint8_t *bigger = realloc(out->buf, out->len + RELAY_BUFFER);
-
-		if (!bigger)
+		if (ARRAY_RESERVE(out->buf, out->len + RELAY_BUFFER))
 			return -ENOMEM;
-		out->buf = bigger;
 		before = out->len;
 		pull_into(out, RELAY_BUFFER);
 	} while (out->len == before + RELAY_BUFFER);
@@ -151,11 +149,8 @@ int relay_out_drain(struct relay_out *out)
 
 int relay_out_append(struct relay_out *out, const void *bytes, size_t len)
 {
-	uint8_t *bigger = realloc(out->buf, out->len + len + RELAY_BUFFER);
-
-	if (!bigger)
+	if (ARRAY_RESERVE(out->buf, out->len + len + RELAY_BUFFER))
 		return -ENOMEM;
-	out->buf = bigger;
 	memcpy(out->buf + out->len, bytes, len);
 	out->len += len;
 	return 0;

@@ -24,6 +24,7 @@
 #include "common/escape.h"
 #include "common/file.h"
 #include "common/log.h"
+#include "common/proc.h"
 #include "migrate/dump/replace.h"
 #include "migrate/guest/guest.h"
 #include "migrate/move/cpu_check.h"
@@ -160,12 +161,11 @@ static int open_copy(const struct msg_move_file_req *f, int root, int access_mod
 	const struct rights rights = { f->user.uid, f->user.gid, f->groups };
 	_cleanup_close_ int at = rights_find(&rights, root, f->path, W_OK), parent = -1;
 	_cleanup_free_ char *dir = strdup(f->path);
-	char path[64], *name = dir ? strrchr(dir, '/') : NULL;
+	char *name = dir ? strrchr(dir, '/') : NULL;
 	int fd;
 
 	if (at >= 0) {
-		snprintf(path, sizeof(path), "/proc/self/fd/%d", at);
-		fd = open(path, access_mode | O_CLOEXEC);
+		fd = open(FD_PATH(at), access_mode | O_CLOEXEC);
 		return fd < 0 ? -errno : fd;
 	}
 	if (at != -ENOENT || !name)

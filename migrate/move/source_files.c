@@ -172,12 +172,10 @@ static struct file *find_file(struct source_files *f, const struct held *h, cons
 /* Its content, from now on under a lease. 0, or -errno: a reason was added, unless it was closed meanwhile. */
 static int read_content(struct source_files *f, const struct held *h, struct file *v)
 {
-	char path[128];
 	struct stat st;
 	int r;
 
-	held_path(h, path, sizeof(path));
-	v->fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	v->fd = held_open(h);
 	/* A running process may have another file there by now. */
 	if (v->fd >= 0 && !f->stopped && !fstat(v->fd, &st) && (st.st_dev != h->dev || st.st_ino != h->ino))
 		return -ENOENT;
@@ -198,11 +196,8 @@ static int read_content(struct source_files *f, const struct held *h, struct fil
 /* As read_content(). */
 static int read_cache(struct source_files *f, const struct held *h, struct file *v)
 {
-	_cleanup_close_ int fd = -1;
-	char path[128];
+	_cleanup_close_ int fd = held_open(h);
 
-	held_path(h, path, sizeof(path));
-	fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 	if (fd < 0 && errno == ENOENT && !f->stopped)
 		return -ENOENT;
 	if (fd < 0 || pread(fd, v->head, sizeof(v->head), 0) != sizeof(v->head) || !nscd_abandon(v->head)) {
@@ -251,12 +246,11 @@ static int add_file(struct source_files *f, const struct held *h, const char *ke
 /* The number it was compared under. It may be refused instead: then there is a reason. */
 static int compared(struct source_files *f, const struct held *h, uint64_t *ret_nr)
 {
-	char key[KEY_SIZE] = "", path[128];
+	char key[KEY_SIZE] = "";
 	struct file *v;
 	int r;
 
-	held_path(h, path, sizeof(path));
-	if ((replaced_is_unlinked(h) || nscd_is_cache(h)) && !key_of(path, key))
+	if ((replaced_is_unlinked(h) || nscd_is_cache(h)) && !key_of(HELD_PATH(h), key))
 		return f->stopped ? -errno : 0;
 	v = find_file(f, h, key);
 	if (!v) {

@@ -8,7 +8,9 @@
 
 #include "cluster/local/pidns.h"
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/file.h"
+#include "common/proc.h"
 #include "migrate/pair/undo_mounts.h"
 
 /* The mode of a link in /proc/PID/fd tells how the file is open. No filesystem is asked. */
@@ -24,27 +26,24 @@ static bool is_mappable(const char *link, uint64_t dev)
 
 static int adopt_process(uint64_t log, uint32_t pid, uint64_t dev)
 {
-	char path[32 + NAME_MAX];
+	_cleanup_dir_ DIR *dir = file_open_dir(PROC_PATH("%u/fd", pid));
 	const struct dirent *e;
-	DIR *dir;
 	int r = 0;
 
-	snprintf(path, sizeof(path), "/proc/%u/fd", pid);
-	dir = file_open_dir(path);
 	if (!dir)
 		return errno == ENOENT ? 0 : -errno;
 	while (r >= 0 && (r = file_next_entry(dir, &e)) > 0) {
-		snprintf(path, sizeof(path), "/proc/%u/fd/%s", pid, e->d_name);
+		const char *path = PROC_PATH("%u/fd/%s", pid, e->d_name);
+
 		if (is_mappable(path, dev))
 			r = undo_mounts_ask(path, (struct undo_command){ UNDO_ADOPT, log }, NULL);
 	}
-	closedir(dir);
 	return r;
 }
 
 static int adopt_namespace(uint64_t log, const struct pidns *ns, uint64_t dev)
 {
-	DIR *dir = file_open_dir("/proc");
+	_cleanup_dir_ DIR *dir = file_open_dir("/proc");
 	const struct dirent *e;
 	int r = 0;
 
@@ -57,7 +56,6 @@ static int adopt_namespace(uint64_t log, const struct pidns *ns, uint64_t dev)
 		if (r > 0)
 			r = adopt_process(log, pid, dev);
 	}
-	closedir(dir);
 	return r;
 }
 

@@ -600,13 +600,11 @@ static int pack(struct choice *c)
 static int flush_mapping(void *ctx, const struct held *h)
 {
 	const struct choice *c = ctx;
-	char path[128];
 	int fd;
 
 	if (!h->shared || h->dev != c->devs.homefs)
 		return 0;
-	held_path(h, path, sizeof(path));
-	fd = open(path, O_RDONLY | O_CLOEXEC);
+	fd = open(HELD_PATH(h), O_RDONLY | O_CLOEXEC);
 	return (fd < 0 ? errno == EIO : close(fd)) ? -errno : 0;
 }
 

@@ -128,5 +128,5 @@ Test(ledger, an_account_goes_when_nobody_needs_it)
 	ledger_tick(&ledger, 0, now_ms);
 	cr_assert(answer(2, 90));
 	ledger_tick(&ledger, 0, now_ms);
-	cr_assert_null(ledger_find(&ledger, pool.id));
+	cr_assert_null(ledger.accounts);
 }

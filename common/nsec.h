@@ -20,6 +20,9 @@ static inline uint64_t nsec_of(struct timespec ts)
 	return (uint64_t)(ts.tv_sec * NSEC_PER_SEC + ts.tv_nsec);
 }
 
+/* The same for a time of statx(2). */
+#define nsec_of_stamp(t) nsec_of((struct timespec){ (t).tv_sec, (t).tv_nsec })
+
 static inline struct timespec nsec_to_timespec(uint64_t ns)
 {
 	int64_t sec = (int64_t)ns / NSEC_PER_SEC, rest = (int64_t)ns % NSEC_PER_SEC;

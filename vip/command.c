@@ -9,6 +9,7 @@
 #include <sys/resource.h>
 
 #include "common/cleanup.h"
+#include "common/process/handle.h"
 #include "common/process/spawn.h"
 
 enum { VARIABLES_MAX = 8 };
@@ -19,11 +20,6 @@ struct command {
 	command_done done; /* NULL: it was called, or is not to be */
 	void *ctx;
 };
-
-static void on_closed(uv_handle_t *timer)
-{
-	free(timer->data);
-}
 
 static void tell(struct command *c, const char *failure)
 {
@@ -43,7 +39,7 @@ static void on_ended(void *ctx, int status, int signo)
 		 signo ? "was killed by signal %d%s" : "ended with status %d%s", signo ?: status,
 		 status == 127 ? " (command not found)" : "");
 	tell(c, status || signo ? failure : NULL);
-	uv_close((uv_handle_t *)&c->timer, on_closed);
+	uv_close((uv_handle_t *)&c->timer, handle_free_owner);
 }
 
 /* Says so at once: a command that waits for a dead disk or mount may not end even by SIGKILL. */

@@ -11,6 +11,7 @@
 #include "cluster/client/peers.h"
 #include "common/cleanup.h"
 #include "common/process/child.h"
+#include "common/process/handle.h"
 #include "common/process/spawn.h"
 #include "common/log.h"
 #include "vip/changes.h"
@@ -176,15 +177,10 @@ void launcher_stop(struct launcher *l, void (*done)(void *ctx), void *ctx)
 		done(ctx);
 }
 
-static void on_closed(uv_handle_t *timer)
-{
-	free(timer->data);
-}
-
 void launcher_free(struct launcher *l)
 {
 	rpc_handle(l->rpc, MSG_service_list, NULL, NULL);
 	peers_free(l->cluster_port);
 	config_unref(l->config);
-	uv_close((uv_handle_t *)&l->timer, on_closed);
+	uv_close((uv_handle_t *)&l->timer, handle_free_owner);
 }

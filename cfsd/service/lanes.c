@@ -17,6 +17,7 @@
 #include "common/leveldb/ldb_env.h"
 #include "common/log.h"
 #include "common/mailbox.h"
+#include "common/process/handle.h"
 
 enum { LEAVE_LOOK_MS = 5 };
 /* Of each added disk. An rpc has at most 255 branches. */
@@ -524,11 +525,6 @@ bool lanes_stop(struct lanes *all)
 	return trusted;
 }
 
-static void timer_closed(uv_handle_t *timer)
-{
-	free(timer->data);
-}
-
 void lanes_free(struct lanes *all)
 {
 	struct change *c, *next;
@@ -547,5 +543,5 @@ void lanes_free(struct lanes *all)
 		free(c);
 	lane_table_release(&all->table);
 	config_unref(all->config);
-	uv_close((uv_handle_t *)&all->leave_timer, timer_closed);
+	uv_close((uv_handle_t *)&all->leave_timer, handle_free_owner);
 }

@@ -6,6 +6,7 @@
 
 #include "cfsd/tier/s3_thread.h"
 #include "common/cleanup.h"
+#include "common/process/handle.h"
 
 /* For each tier, so that one that hangs does not keep the others from working. */
 enum { CALLS_MAX = 128 };
@@ -56,17 +57,12 @@ int s3_client_new(uv_loop_t *loop, struct s3_client **ret_client)
 	return 0;
 }
 
-static void closed(uv_handle_t *handle)
-{
-	free(handle->data);
-}
-
 void s3_client_free(struct s3_client *client)
 {
 	if (!client)
 		return;
 	s3_thread_free(TAKE_PTR(client->thread));
-	uv_close((uv_handle_t *)&client->ended, closed);
+	uv_close((uv_handle_t *)&client->ended, handle_free_owner);
 	for (struct pending *p = client->calls, *next; p; p = next) {
 		next = p->next;
 		finish(client, p, &(struct s3_outcome){ -ECANCELED });

@@ -7,6 +7,7 @@
 #include <utlist.h>
 
 #include "common/cleanup.h"
+#include "common/process/handle.h"
 
 struct waiter {
 	struct waiter *next;
@@ -210,11 +211,6 @@ void peers_get(struct peers *ps, const struct config_node *node, peers_done done
 	LL_APPEND(p->waiters, w);
 }
 
-static void timer_closed(uv_handle_t *timer)
-{
-	free(timer->data);
-}
-
 void peers_free(struct peers *ps)
 {
 	struct peer *p, *tmp;
@@ -226,5 +222,5 @@ void peers_free(struct peers *ps)
 		rpc_conn_close(p->conn);
 		peer_forget(p, -ECANCELED);
 	}
-	uv_close((uv_handle_t *)&ps->timer, timer_closed);
+	uv_close((uv_handle_t *)&ps->timer, handle_free_owner);
 }

@@ -7,6 +7,8 @@
 #include <sys/param.h>
 #include <utlist.h>
 
+#include "common/process/handle.h"
+
 enum {
 	AHEAD_BYTES = 48 << 20, /* Nothing is read ahead beyond so many unread bytes, */
 	UNREAD_BYTES = 80 << 20, /* and nothing is fetched beyond so many. */
@@ -196,16 +198,11 @@ int object_cache_new(uv_loop_t *loop, struct object_client *client, void (*arriv
 	return 0;
 }
 
-static void timer_closed(uv_handle_t *timer)
-{
-	free(timer->data);
-}
-
 void object_cache_free(struct object_cache *cache)
 {
 	if (!cache)
 		return;
 	while (cache->parts)
 		drop(cache, cache->parts);
-	uv_close((uv_handle_t *)&cache->timer, timer_closed);
+	uv_close((uv_handle_t *)&cache->timer, handle_free_owner);
 }

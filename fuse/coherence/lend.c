@@ -9,6 +9,7 @@
 
 #include "cluster/config/times.h"
 #include "common/log.h"
+#include "common/process/handle.h"
 #include "fs/ops/op_row.h"
 #include "fs/ops/own.h"
 #include "fuse/coherence/pages.h"
@@ -496,11 +497,6 @@ int lend_start(struct fstree *t)
 	return 0;
 }
 
-static void timer_closed(uv_handle_t *h)
-{
-	free(h->data);
-}
-
 void lend_stop(struct fstree *t)
 {
 	if (!t->lender)
@@ -511,5 +507,5 @@ void lend_stop(struct fstree *t)
 		next = w->next;
 		free(w);
 	}
-	uv_close((uv_handle_t *)&t->lender->timer, timer_closed);
+	uv_close((uv_handle_t *)&t->lender->timer, handle_free_owner);
 }

@@ -12,6 +12,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "common/process/handle.h"
 #include "fuse/coherence/own_writes.h"
 #include "fuse/coherence/pages.h"
 #include "fuse/kernel/inval.h"
@@ -178,11 +179,6 @@ bool merge_write_done(struct request *rq, struct vnode *in, const struct msg_wri
 
 /* ---- pages that may lack a write ---- */
 
-static void timer_closed(uv_handle_t *h)
-{
-	free(h->data);
-}
-
 static void go_on(struct settling *s)
 {
 	struct request *rq = s->rq;
@@ -202,14 +198,14 @@ static void on_settled(void *ctx)
 	if (!s->m->inval)
 		return;
 	go_on(s);
-	uv_close((uv_handle_t *)&s->timer, timer_closed);
+	uv_close((uv_handle_t *)&s->timer, handle_free_owner);
 }
 
 /* At the mount's end the notifier forgets its work. */
 static void watch_for_end(uv_timer_t *timer)
 {
 	if (!((struct settling *)timer->data)->m->inval)
-		uv_close((uv_handle_t *)timer, timer_closed);
+		uv_close((uv_handle_t *)timer, handle_free_owner);
 }
 
 static struct settling *settling_new(struct request *rq, mailbox_fn go, uv_timer_cb on_timer)
@@ -272,7 +268,7 @@ static void read_again(uv_timer_t *timer)
 {
 	struct settling *s = timer->data;
 
-	uv_close((uv_handle_t *)timer, timer_closed);
+	uv_close((uv_handle_t *)timer, handle_free_owner);
 	if (s->m->inval)
 		s->go(s->rq);
 }

@@ -14,6 +14,7 @@
 
 #include "cluster/client/confwatch.h"
 #include "common/log.h"
+#include "common/process/handle.h"
 #include "fuse/coherence/append.h"
 #include "fuse/coherence/late_size.h"
 #include "fuse/kernel/caller.h"
@@ -97,16 +98,11 @@ struct growth {
 	uv_timer_t timer;
 };
 
-static void timer_closed(uv_handle_t *h)
-{
-	free(h->data);
-}
-
 /* The mount is gone, and its trees with it. The notifier drops what it was asked for then, so who waits for it keeps a timer running. */
 static bool is_over(const struct mount *m, uv_timer_t *timer)
 {
 	if (!m->inval)
-		uv_close((uv_handle_t *)timer, timer_closed);
+		uv_close((uv_handle_t *)timer, handle_free_owner);
 	return !m->inval;
 }
 
@@ -149,7 +145,7 @@ static void finish(struct vnode *in, struct revoke *rv)
 	in->nr_revoked++;
 	rv->t->nr_users--;
 	(late ? rv->late : rv->done)(rv->ctx);
-	uv_close((uv_handle_t *)&rv->timer, timer_closed);
+	uv_close((uv_handle_t *)&rv->timer, handle_free_owner);
 }
 
 static void on_timer(uv_timer_t *timer);
@@ -474,7 +470,7 @@ static void free_growth_if_idle(struct growth *g)
 	if (!g->told || g->peeking)
 		return;
 	g->t->nr_users--;
-	uv_close((uv_handle_t *)&g->timer, timer_closed);
+	uv_close((uv_handle_t *)&g->timer, handle_free_owner);
 }
 
 static void on_growth_timer(uv_timer_t *timer)
@@ -738,7 +734,7 @@ static void on_asked(void *ctx)
 	if (a->go)
 		a->go(a->ctx);
 	a->t->nr_users--;
-	uv_close((uv_handle_t *)&a->timer, timer_closed);
+	uv_close((uv_handle_t *)&a->timer, handle_free_owner);
 }
 
 /* kernel_size changes when the reply to the notifier is written, but the kernel's size only when that thread runs again. */
@@ -827,7 +823,7 @@ static void on_peeked(void *ctx)
 		uv_timer_start(&c->timer, on_cut_timer, AGAIN_MS, 0);
 		return;
 	}
-	uv_close((uv_handle_t *)&c->timer, timer_closed);
+	uv_close((uv_handle_t *)&c->timer, handle_free_owner);
 	if (c->m->inval)
 		c->go(c->ctx);
 }

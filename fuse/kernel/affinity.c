@@ -15,6 +15,7 @@
 
 #include "common/log.h"
 #include "common/proc.h"
+#include "common/process/handle.h"
 #include "fuse/kernel/affinity_core.h"
 #include "fuse/kernel/caller.h"
 #include "fuse/kernel/giveway.h"
@@ -151,11 +152,6 @@ int affinity_new(uv_loop_t *loop, struct affinity **ret_f)
 	return 0;
 }
 
-static void timer_closed(uv_handle_t *h)
-{
-	free(h->data);
-}
-
 void affinity_free(struct affinity *f)
 {
 	if (!f)
@@ -163,5 +159,5 @@ void affinity_free(struct affinity *f)
 	affinity_core_init(&f->core);
 	obey(f);
 	giveway_free(f->giveway);
-	uv_close((uv_handle_t *)&f->timer, timer_closed);
+	uv_close((uv_handle_t *)&f->timer, handle_free_owner);
 }

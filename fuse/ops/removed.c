@@ -33,11 +33,6 @@ bool removed_is_cause(struct request *rq, int status)
 	return !in || !in->nr_holds;
 }
 
-static uint64_t time_of(struct statx_timestamp ts)
-{
-	return nsec_of((struct timespec){ ts.tv_sec, ts.tv_nsec });
-}
-
 static struct wire_attr attr_of(uint64_t ino, const struct statx *st)
 {
 	return (struct wire_attr){ .ino = ino,
@@ -47,9 +42,9 @@ static struct wire_attr attr_of(uint64_t ino, const struct statx *st)
 				   .rdev = makedev(st->stx_rdev_major, st->stx_rdev_minor),
 				   .size = S_ISDIR(st->stx_mode) ? 0 : st->stx_size,
 				   .blocks = st->stx_blocks,
-				   .atime = time_of(st->stx_atime),
-				   .mtime = time_of(st->stx_mtime),
-				   .ctime = time_of(st->stx_ctime) };
+				   .atime = nsec_of_stamp(st->stx_atime),
+				   .mtime = nsec_of_stamp(st->stx_mtime),
+				   .ctime = nsec_of_stamp(st->stx_ctime) };
 }
 
 /* 1: THREAD asks for the status of a descriptor; 0: it does something else; or -errno. */

@@ -9,6 +9,7 @@
 #include <utlist.h>
 
 #include "cluster/local/barrier.h"
+#include "common/process/handle.h"
 #include "fuse/kernel/caller.h"
 #include "fuse/request/reply.h"
 #include "fuse/delegation/ships.h"
@@ -32,15 +33,10 @@ struct settling {
 	} marks[];
 };
 
-static void timer_closed(uv_handle_t *h)
-{
-	free(h->data);
-}
-
 static void end(struct settling *s, int status)
 {
 	LL_DELETE(s->m->settlings, s);
-	uv_close((uv_handle_t *)&s->timer, timer_closed);
+	uv_close((uv_handle_t *)&s->timer, handle_free_owner);
 	s->done(s->ctx, status);
 }
 

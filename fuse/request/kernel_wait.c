@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <utlist.h>
 
+#include "common/process/handle.h"
 #include "fuse/kernel/caller.h"
 #include "fuse/state/request.h"
 
@@ -31,16 +32,11 @@ struct kernel_wait {
 	struct kernel_wait *prev, *next;
 };
 
-static void timer_closed(uv_handle_t *h)
-{
-	free(h->data);
-}
-
 static void end(struct kernel_wait *w, int status)
 {
 	DL_DELETE(w->t->m->kernel_waits, w);
 	w->t->nr_users--;
-	uv_close((uv_handle_t *)&w->timer, timer_closed);
+	uv_close((uv_handle_t *)&w->timer, handle_free_owner);
 	w->done(w->ctx, status);
 }
 

@@ -18,6 +18,7 @@
 #include "cluster/config/tree_shape.h"
 #include "common/cleanup.h"
 #include "common/log.h"
+#include "common/process/handle.h"
 #include "wire/errors.h"
 
 #define PROBE_MS 500u
@@ -589,16 +590,11 @@ void client_shutdown(struct client *cl, void (*done)(void *ctx), void *ctx)
 		done(ctx);
 }
 
-static void tick_closed(uv_handle_t *h)
-{
-	free(h->data);
-}
-
 void client_free(struct client *cl)
 {
 	if (!cl)
 		return;
 	cl->closing = true;
 	cl->shutdown_done = NULL;
-	uv_close((uv_handle_t *)&cl->tick, tick_closed);
+	uv_close((uv_handle_t *)&cl->tick, handle_free_owner);
 }

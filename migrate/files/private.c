@@ -134,11 +134,6 @@ static uint64_t hash_of(const void *buf, size_t len)
 	return get_le64(hash);
 }
 
-static uint64_t nsec_of_stamp(struct statx_timestamp t)
-{
-	return nsec_of((struct timespec){ t.tv_sec, t.tv_nsec });
-}
-
 int private_stat(int dir, const char *name, const char *path, struct private_version *ret_v)
 {
 	struct statx st;

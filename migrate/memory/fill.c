@@ -18,6 +18,7 @@
 #include <unistd.h>
 #include <utlist.h>
 
+#include "common/process/handle.h"
 #include "migrate/memory/job_threads.h"
 #include "migrate/memory/layout.h"
 
@@ -560,11 +561,6 @@ struct fill *fill_new(const struct fill_conf *conf)
 	return f;
 }
 
-static void fill_closed(uv_handle_t *handle)
-{
-	free(handle->data);
-}
-
 void fill_free(struct fill *f)
 {
 	struct space *s, *next;
@@ -572,7 +568,7 @@ void fill_free(struct fill *f)
 	DL_FOREACH_SAFE(f->spaces, s, next)
 		remove_space(f, s);
 	munmap(f->unreadable, PAGE_BYTES);
-	uv_close((uv_handle_t *)&f->idle, fill_closed);
+	uv_close((uv_handle_t *)&f->idle, handle_free_owner);
 }
 
 int fill_add_process(struct fill *f, uint32_t pid, int uffd)

@@ -11,6 +11,7 @@
 #include "cluster/config/config_pair.h"
 #include "common/boot.h"
 #include "common/cleanup.h"
+#include "common/process/handle.h"
 #include "migrate/balance/capacity.h"
 #include "migrate/deputy/restart.h"
 #include "migrate/guest/quorum.h"
@@ -137,17 +138,12 @@ static void release_memory(uv_work_t *work)
 	malloc_trim(0);
 }
 
-static void timer_closed(uv_handle_t *timer)
-{
-	free(timer->data);
-}
-
 static void released(uv_work_t *work, int status)
 {
 	struct pair_standby *s = work->data;
 
 	(void)status;
-	uv_close((uv_handle_t *)&s->timer, timer_closed);
+	uv_close((uv_handle_t *)&s->timer, handle_free_owner);
 }
 
 static void drop(void *ctx)

@@ -7,6 +7,7 @@
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/log.h"
+#include "common/process/handle.h"
 #include "migrate/vm/qemu_args.h"
 #include "migrate/vm/qmp.h"
 
@@ -257,18 +258,13 @@ int monitor_new(uv_loop_t *loop, int sock, const char *job, monitor_disk_error d
 	return 0;
 }
 
-static void timer_closed(uv_handle_t *timer)
-{
-	free(timer->data);
-}
-
 void monitor_free(struct monitor *m)
 {
 	if (!m)
 		return;
 	closed(m);
 	monitor_set_stream(m, -1);
-	uv_close((uv_handle_t *)&m->timer, timer_closed);
+	uv_close((uv_handle_t *)&m->timer, handle_free_owner);
 }
 
 bool monitor_press_power_button(struct monitor *m)

@@ -14,6 +14,7 @@
 #include "cluster/config/node_name.h"
 #include "cluster/local/cpid.h"
 #include "common/input.h"
+#include "common/process/handle.h"
 #include "procfs-cluster/affinity.h"
 #include "procfs-cluster/mount/control_reason.h"
 #include "procfs-cluster/mount/quota.h"
@@ -157,15 +158,10 @@ static void record(struct control *c, int status, const char *reason)
 
 /* ---- about a process ---- */
 
-static void closed(uv_handle_t *h)
-{
-	free(h->data);
-}
-
 static void release(struct control *c)
 {
 	if (c->retry.data)
-		uv_close((uv_handle_t *)&c->retry, closed);
+		uv_close((uv_handle_t *)&c->retry, handle_free_owner);
 	else
 		free(c);
 }

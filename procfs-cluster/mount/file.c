@@ -13,6 +13,7 @@
 #include <utlist.h>
 
 #include "common/hash.h"
+#include "common/process/handle.h"
 #include "common/share.h"
 #include "procfs-cluster/mount/control.h"
 #include "procfs-cluster/mount/follow.h"
@@ -375,11 +376,6 @@ struct written {
 	uv_timer_t timer; /* runs once there was an interrupt */
 };
 
-static void timer_closed(uv_handle_t *h)
-{
-	free(h->data);
-}
-
 static void write_end(struct written *w, int status)
 {
 	fuse_req_interrupt_func(w->req, NULL, NULL);
@@ -387,7 +383,7 @@ static void write_end(struct written *w, int status)
 		subtree_reply_err(w->req, -status);
 	else
 		fuse_reply_write(w->req, w->size);
-	uv_close((uv_handle_t *)&w->timer, timer_closed);
+	uv_close((uv_handle_t *)&w->timer, handle_free_owner);
 }
 
 static void write_done(void *ctx, int status)

@@ -163,11 +163,6 @@ void file_server_release(struct file_server *s)
 	watch_feed_close(TAKE_PTR(s->next_feed), false);
 }
 
-static uint64_t nsec_of_stamp(struct statx_timestamp t)
-{
-	return nsec_of((struct timespec){ t.tv_sec, t.tv_nsec });
-}
-
 static struct wire_hattr attr_of(int fd)
 {
 	struct statx st;

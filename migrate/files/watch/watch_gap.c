@@ -17,11 +17,6 @@
 
 enum { MISSED_MAX = 16384 }; /* as in a queue of the kernel */
 
-static uint64_t nsec_of_stamp(struct statx_timestamp t)
-{
-	return nsec_of((struct timespec){ t.tv_sec, t.tv_nsec });
-}
-
 /* The kernel grants no lease while there is a writer. A later one causes the signal. */
 static bool is_closed(int dir, const char *name)
 {

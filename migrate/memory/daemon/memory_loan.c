@@ -18,6 +18,7 @@
 #include "common/file.h"
 #include "common/log.h"
 #include "common/proc.h"
+#include "common/process/handle.h"
 #include "common/unix.h"
 #include "migrate/memory/batch.h"
 #include "migrate/memory/daemon/memory.h"
@@ -118,11 +119,6 @@ struct keeper {
 	void (*done)(struct source *s, int status);
 };
 
-static void keeper_closed(uv_handle_t *handle)
-{
-	free(handle->data);
-}
-
 static void give_buffer(uv_handle_t *handle, size_t size, uv_buf_t *buf)
 {
 	(void)size;
@@ -136,7 +132,7 @@ static void keeper_answered(uv_stream_t *stream, ssize_t len, const uv_buf_t *bu
 	(void)buf;
 	if (!len)
 		return;
-	uv_close((uv_handle_t *)stream, keeper_closed);
+	uv_close((uv_handle_t *)stream, handle_free_owner);
 	k->done(k->s, len > 0 ? 0 : -EIO);
 }
 
@@ -174,7 +170,7 @@ static int spawn_keeper(struct loan *l, struct keeper *k, const char **args, int
 	pid = service_spawn(l->svc, o);
 	args[2] = NULL;
 	if (pid < 0) {
-		uv_close((uv_handle_t *)&k->ready, keeper_closed);
+		uv_close((uv_handle_t *)&k->ready, handle_free_owner);
 		return pid;
 	}
 	tree_proc_read(pid, &proc);

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "common/process/handle.h"
 #include "migrate/net/guest/address_acquire.h"
 #include "migrate/move/source_state.h"
 #include "migrate/move/target_state.h"
@@ -43,18 +44,13 @@ static struct address_move *move_new(uv_loop_t *loop)
 	return m;
 }
 
-static void timer_closed(uv_handle_t *timer)
-{
-	free(timer->data);
-}
-
 static void move_free(struct address_move *m)
 {
 	if (!m)
 		return;
 	if (m->capture)
 		address_close_later(m->timer.loop, capture_free(m->capture));
-	uv_close((uv_handle_t *)&m->timer, timer_closed);
+	uv_close((uv_handle_t *)&m->timer, handle_free_owner);
 }
 
 /* ---- the source ---- */

@@ -19,6 +19,7 @@
 #include "common/log.h"
 #include "common/proc.h"
 #include "common/net/inet_diag.h"
+#include "common/process/handle.h"
 #include "migrate/net/inet_lock.h"
 #include "migrate/net/forward/shadow.h"
 #include "migrate/net/daemon/inet_mptcp.h"
@@ -418,11 +419,6 @@ static void stays(struct source *s)
 	note_finish(s->svc, s->rec.move, unlock_one);
 }
 
-static void timer_closed(uv_handle_t *timer)
-{
-	free(timer->data);
-}
-
 static void release_source(struct source *s)
 {
 	struct inet_source *is = state_of(s);
@@ -434,7 +430,7 @@ static void release_source(struct source *s)
 	inet_sockets_release(&is->sockets);
 	cleanup_close_p(&is->diag);
 	cleanup_close_p(&is->ns);
-	uv_close((uv_handle_t *)&is->timer, timer_closed);
+	uv_close((uv_handle_t *)&is->timer, handle_free_owner);
 }
 
 /* ---- the target ---- */

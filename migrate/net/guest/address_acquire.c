@@ -9,6 +9,7 @@
 #include "cluster/config/config_address.h"
 #include "cluster/config/config_job.h"
 #include "common/cleanup.h"
+#include "common/process/handle.h"
 #include "migrate/net/guest/guest_net.h"
 #include "common/net/neighbour.h"
 #include "common/net/uplink.h"
@@ -94,17 +95,12 @@ bool address_fits_node(struct service *svc, const struct job_ips *ips, char ret_
 
 /* ---- the end ---- */
 
-static void timer_closed(uv_handle_t *timer)
-{
-	free(timer->data);
-}
-
 static void finish(struct acquisition *q, bool ok)
 {
 	q->a->state = ok ? ADDRESS_ACTIVE : ADDRESS_UNUSED;
 	address_close_later(q->svc->loop, q->probe_sock);
 	q->done(q->ctx, ok ? NULL : q->reason);
-	uv_close((uv_handle_t *)&q->timer, timer_closed);
+	uv_close((uv_handle_t *)&q->timer, handle_free_owner);
 }
 
 /* Returns LAG_MS. */

@@ -140,7 +140,7 @@ static void find_waiters(struct reading *r)
 	DIR_FOREACH_NUMBER(proc, pid)
 		if (pid != 1 && !tree_has(&r->tree, pid) && !proc_exe(pid, exe, sizeof(exe)) &&
 		    !own_programs_have(basename(exe)) && tree_namespace(pid, "pid") == pid_ns &&
-		    !tree_proc_read(pid, &p))
+		    !tree_proc_read(pid, &p) && p.start >= r->tree.procs[0].start)
 			check_outsider(r, &p,
 				       rights_owner(pid) == uid ||
 					       rights_owner(pid) == rights_owner(r->root));

@@ -20,6 +20,7 @@
 #include "common/log.h"
 #include "common/nsec.h"
 #include "common/proc.h"
+#include "common/process/proc_maps.h"
 #include "common/unix.h"
 #include "common/text_file.h"
 #include "migrate/process/held_locks.h"
@@ -40,7 +41,7 @@
 
 struct mirrored {
 	uint32_t id; /* 0: the slot is free */
-	struct held fd; /* a descriptor that holds the lock */
+	struct held fd; /* a descriptor or a mapping that holds the lock */
 	struct held_lock lock;
 	bool is_seen; /* in the current scan */
 	bool is_new; /* seen in one scan only */
@@ -122,7 +123,7 @@ static int note_lock(void *ctx, const struct held *fd, const struct held_lock *l
 		if (!l->id) {
 			spare = l;
 		} else if (is_same_lock(l, fd, lock)) {
-			if (!l->is_seen)
+			if (!l->is_seen || l->fd.kind == HELD_MAP)
 				l->fd = *fd;
 			l->is_seen = true;
 			return 0;
@@ -172,18 +173,10 @@ static bool is_kept_by_this_node(const struct mirror *m, const struct held *fd)
 	return is_local;
 }
 
-static int is_any(void *ctx, const struct held *fd, const struct held_lock *lock)
-{
-	(void)ctx;
-	(void)fd;
-	(void)lock;
-	return true;
-}
-
 static bool may_be_mirrored(const struct mirror *m, pid_t pid, int fd, const char *path)
 {
 	if (m->homefs)
-		return held_locks(&(struct held){ .pid = pid, .fd = fd }, is_any, NULL);
+		return held_locks(&(struct held){ .pid = pid, .fd = fd }, NULL, NULL);
 	return private_dir_of(path + 1) >= 0;
 }
 
@@ -224,7 +217,7 @@ static void scan(struct mirror *m, pid_t job)
 		return;
 	m->run_ns = run_ns;
 	FOREACH_LOCK(m, l)
-		l->is_seen = false;
+		l->is_seen &= l->fd.kind == HELD_MAP;
 	scan_job(m, job);
 	FOREACH_LOCK(m, l)
 		has_lost |= l->id && !l->is_seen;
@@ -234,10 +227,34 @@ static void scan(struct mirror *m, pid_t job)
 		m->checks->job(&(struct mirror_check){ m, m->homefs, m->link }, &m->tree);
 }
 
+/* A mapping keeps the locks of a closed descriptor. Only the job can lock files in its /dev/shm. */
+static void scan_mappings(struct mirror *m)
+{
+	_cleanup_free_ char *all = NULL;
+	struct held h = { .kind = HELD_MAP };
+
+	FOREACH_LOCK(m, l)
+		l->is_seen &= l->fd.kind != HELD_MAP;
+	for (size_t i = 1; i < m->tree.nr; i++) {
+		h.pid = m->tree.procs[i].pid;
+		PROC_MAPS_FOREACH(h.pid, map) {
+			if (!path_is_within(map.name, "/dev/shm") ||
+			    !(all = all ?: held_locks_load()))
+				continue;
+			h.dev = map.dev;
+			h.ino = map.ino;
+			snprintf(h.link, sizeof(h.link), "%s", map.name);
+			held_locks_of_file(&h, all, note_lock, m);
+		}
+	}
+}
+
 static bool is_still_held(const struct mirrored *l)
 {
 	struct held now;
 
+	if (l->fd.kind == HELD_MAP)
+		return true;
 	return held_fd(l->fd.pid, l->fd.fd, &now) && now.has_advisory_lock &&
 	       now.ino == l->fd.ino && !strcmp(now.link, l->fd.link);
 }
@@ -407,8 +424,10 @@ int lock_mirror_serve(pid_t job, uint64_t homefs, int layers, struct private_bas
 		pause_ns = PAUSE_PER_SCAN * (clock_ns(CLOCK_THREAD_CPUTIME_ID) - start_ns);
 		pause_ns = MIN(MAX(pause_ns, PAUSE_MIN_NS), PAUSE_MAX_NS);
 		update_home(m, busy);
-		if (homefs && clock_ns(CLOCK_MONOTONIC) >= check_ns)
+		if (homefs && clock_ns(CLOCK_MONOTONIC) >= check_ns) {
+			scan_mappings(m);
 			check_ns = check_job(m, job);
+		}
 		pause.it_value = nsec_to_timespec(pause_ns);
 		timerfd_settime(timer, 0, &pause, NULL);
 		home_link_wait(link, timer);

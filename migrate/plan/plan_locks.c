@@ -364,14 +364,6 @@ static void check_locked_map(const struct tree *tree, const struct held *map,
 		    map->pid, map->link);
 }
 
-/* malloc'ed, or NULL. proc_load() would stop after the first page of this file. */
-static char *load_locks(void)
-{
-	_cleanup_text_file_ struct text_file f = text_file_open("/proc/locks", 0);
-
-	return text_file_next(&f) ? TAKE_PTR(f.line) : NULL;
-}
-
 void plan_locks_check_map(const struct plan_conf *conf, const struct plan_devs *devs,
 			  const struct tree *tree, const struct held *map, char **locks,
 			  struct reasons *reasons)
@@ -391,7 +383,7 @@ void plan_locks_check_map(const struct plan_conf *conf, const struct plan_devs *
 	    !is_local(conf, devs, map) || is_java_counters(map))
 		return;
 	snprintf(ino, sizeof(ino), ":%llu ", (unsigned long long)map->ino);
-	if ((!*locks && !(*locks = load_locks())) || !strstr(*locks, ino))
+	if ((!*locks && !(*locks = held_locks_load())) || !strstr(*locks, ino))
 		return;
 	for (const char *line = *locks, *end; (end = strchr(line, '\n')); line = end + 1) {
 		if (locks_mapping(line, tree, map, is_private)) {

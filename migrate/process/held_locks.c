@@ -6,17 +6,19 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 
+#include "common/cleanup.h"
 #include "common/text_file.h"
 #include "migrate/process/tree.h"
 
-/* LINE is "lock:\t1: FLOCK  ADVISORY  WRITE 4711 00:2f:12 0 EOF". */
+/* LINE is "1: FLOCK  ADVISORY  WRITE 4711 00:2f:12 0 EOF". */
 static bool parse_lock(const char *line, struct held_lock *ret_lock)
 {
 	char kind[16], type[16];
 	uint64_t start, last;
-	int n = sscanf(line, "lock: %*d: %15s ADVISORY %15s %*d %*s %" SCNu64 " %" SCNu64, kind,
-		       type, &start, &last);
+	int n = sscanf(line, "%*d: %15s ADVISORY %15s %*d %*s %" SCNu64 " %" SCNu64, kind, type,
+		       &start, &last);
 
 	if (n < 3)
 		return false;
@@ -33,12 +35,34 @@ int held_locks(const struct held *fd, held_lock_fn fn, void *ctx)
 {
 	TEXT_FILE_FOREACH(PROC_PATH("%d/fdinfo/%d", fd->pid, fd->fd), '\n', f) {
 		struct held_lock lock;
-		int r = parse_lock(f.line, &lock) ? fn(ctx, fd, &lock) : 0;
+		int r = !strncmp(f.line, "lock:", 5) && parse_lock(f.line + 5, &lock) ?
+				(fn ? fn(ctx, fd, &lock) : 1) :
+				0;
 
 		if (r)
 			return r;
 	}
 	return 0;
+}
+
+char *held_locks_load(void)
+{
+	/* proc_load() would stop after the first page of this file. */
+	_cleanup_text_file_ struct text_file f = text_file_open("/proc/locks", 0);
+
+	return text_file_next(&f) ? TAKE_PTR(f.line) : strdup("");
+}
+
+void held_locks_of_file(const struct held *h, const char *all, held_lock_fn fn, void *ctx)
+{
+	struct held_lock lock;
+	char file[64];
+
+	snprintf(file, sizeof(file), " %02x:%02x:%" PRIu64 " ", major(h->dev), minor(h->dev),
+		 h->ino);
+	for (const char *at = all; (at = strstr(at, file)); at++)
+		if (parse_lock(memrchr(all, '\n', (size_t)(at - all)) ?: all, &lock))
+			fn(ctx, h, &lock);
 }
 
 static bool is_lock_request(struct thread_call call, int fd)

@@ -15,7 +15,12 @@ struct held_lock {
 /* A result other than 0 ends the walk, and is returned. */
 typedef int (*held_lock_fn)(void *ctx, const struct held *fd, const struct held_lock *lock);
 
+/* Without FN, it returns 1 if there is a lock. */
 int held_locks(const struct held *fd, held_lock_fn fn, void *ctx);
+/* The text of /proc/locks, to be freed; or NULL. Reading it delays the node's other lock calls. */
+char *held_locks_load(void);
+/* Calls FN for every lock that the text ALL shows on H's file, whoever holds it. */
+void held_locks_of_file(const struct held *h, const char *all, held_lock_fn fn, void *ctx);
 /* Is a thread of the process blocked in a request for a lock on this descriptor? */
 bool held_waits_for_lock(const struct held *fd);
 

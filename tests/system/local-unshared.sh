@@ -114,6 +114,18 @@ move_to home
 eventually 30 "home releases the second" locked_bytes_are ""
 stop_driven
 
+step "home takes a lock that only a mapping keeps, until the file is unmapped"
+start_driven mapped "${ann[@]}"
+move_to node2
+does 'libc = ctypes.CDLL(None); libc.mmap.restype = ctypes.c_void_p
+with open("/dev/shm/ranges", "w+") as f:
+    fcntl.flock(f, fcntl.LOCK_EX)
+    address = ctypes.c_void_p(libc.mmap(None, 4096, 1, 1, f.fileno(), None))'
+eventually 60 "home has the lock" on node1 sh -c '! flock -n /dev/shm/ranges true'
+does 'libc.munmap(address, 4096)'
+eventually 60 "home releases it" on node1 flock -n /dev/shm/ranges true
+stop_driven
+
 step "a job wants copies of the new files beside its own, but not of other jobs' files"
 on node1 sh -c 'mount -t tmpfs home /home; install -d -o 1234 /home/ann /home/ann/own'
 start_driven tidy "${ann[@]}"

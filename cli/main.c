@@ -20,6 +20,7 @@
 #include "common/escape.h"
 #include "common/log.h"
 #include "common/process/crlf.h"
+#include "migrate/resume/step.h"
 
 /* In the order of the rows of grammar[] that have one. */
 static int (*const functions[])(int argc, char **argv) = {
@@ -132,6 +133,8 @@ static int keep_snapshot(const char *fs)
 
 int main(int argc, char **argv)
 {
+	if (argc && !strcmp(basename(argv[0]), "srun"))
+		return step_main(argc, argv);
 	open_streams();
 	escape_stderr();
 	atexit(close_output);

@@ -17,7 +17,7 @@
 #include "migrate/guest/context.h"
 #include "migrate/guest/jobctl.h"
 #include "migrate/guest/quorum.h"
-#include "migrate/move/written.h"
+#include "migrate/move/supervisor.h"
 #include "migrate/net/guest/address_acquire.h"
 #include "migrate/guest/guest.h"
 #include "migrate/guest/guest_lease.h"
@@ -82,8 +82,7 @@ static void spawned(void *ctx, struct guest *g)
 	g->goes_on = c->goes_on;
 	guest_lease_begin(g);
 	guest_address_release_earlier(g);
-	if (g->caller.pid)
-		written_watch(g);
+	supervisor_watch(g);
 	if (c->epoch_ms)
 		pair_set(g, &(struct pair_wish){ c->epoch_ms });
 }

@@ -10,6 +10,7 @@
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
 #include "cli/lib/quantity.h"
+#include "cli/lib/units.h"
 #include "cli/process/run_vm.h"
 #include "common/escape.h"
 #include "common/ip.h"
@@ -21,7 +22,8 @@
 #include "migrate/process/mobility.h"
 #include "migrate/resume/resume.h"
 
-enum { OPTION_RESUME = 0x200, OPTION_EVERY, OPTION_FILES };
+enum { OPTION_RESUME = 0x200, OPTION_EVERY, OPTION_FILES, OPTION_SCRATCH, OPTION_WITH_CHANGES };
+enum { SCRATCH_DEFAULT = 1 << 30 };
 
 struct args {
 	const char *node;
@@ -67,6 +69,8 @@ static void check_resume(struct argp_state *state, const struct args *a)
 
 	if (!a->resumes && (a->resume.every_s || a->resume.files))
 		usage_error(state, "%s applies to checkpoints: add --resume", a->resume.files ? "--files" : "--every");
+	if (!a->resumes && (a->resume.scratch_max || a->resume.accepts_changes))
+		usage_error(state, "%s applies to checkpoints: add --resume", a->resume.accepts_changes ? "--with-changes" : "--scratch");
 	if (!a->resumes)
 		return;
 	if (a->node || a->balance || a->tty || a->pair || a->restarts || *a->addresses || a->vm.is_wanted)
@@ -99,6 +103,11 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		return 0;
 	case OPTION_EVERY:
 		a->resume.every_s = (unsigned)quantity_time(state, "--every", arg, true);
+		return 0;
+	case OPTION_SCRATCH:
+		arg = quantity_join(state, arg, units_parse_size, 1);
+		if (units_parse_size(arg, &a->resume.scratch_max) || a->resume.scratch_max < 1 << 20)
+			usage_error(state, "--scratch %s: give a size of at least 1M, such as 500M or 20G", arg);
 		return 0;
 	case ARGP_KEY_ARG:
 		if (a->vm.is_wanted)
@@ -213,6 +222,8 @@ int cmd_run(int argc, char **argv)
 		{ "resume", OPTION_RESUME, "DIR", OPTION_ARG_OPTIONAL, "Save the job in DIR now and then and when it is told to end, and continue it from there; Slurm jobs need no DIR", 0 },
 		{ "every", OPTION_EVERY, "TIME", 0, "Save it at this interval [30s at first, doubling up to 30m]", 0 },
 		{ "files", OPTION_FILES, "DIR", 0, "Also save this directory, with the files that the job has closed", .text = &a.resume.files },
+		{ "scratch", OPTION_SCRATCH, "SIZE", 0, "Save up to SIZE of the files that the job has written on this node's own disks [1G]", 0 },
+		{ "with-changes", OPTION_WITH_CHANGES, NULL, 0, "Continue with files of the cluster that have changed since the checkpoint", .flag = &a.resume.accepts_changes },
 		{ NULL, 0, NULL, 0, "Virtual machines; see cfs-vm(7):", 0 },
 		{ "vm", RUN_VM, NULL, 0, "Boot DISK, an image in /cluster, with QEMU; the job's input and output are the serial console", 0 },
 		{ "memory", RUN_VM_MEMORY, "SIZE", 0, "The guest's memory, such as 512M or 4G [1G]", 0 },
@@ -252,6 +263,7 @@ int cmd_run(int argc, char **argv)
 	if (!a.resumes)
 		return run(&a);
 	a.resume.command = a.command;
+	a.resume.scratch_max = a.resume.scratch_max ?: SCRATCH_DEFAULT;
 	a.resume.show_pid = a.show_pid;
 	return check_line_ends(a.command, true) ? resume_run(&a.resume) : 126;
 }

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/openat2.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -12,6 +13,7 @@
 #include "common/cleanup.h"
 #include "common/proc.h"
 #include "migrate/files/private.h"
+#include "migrate/process/rights.h"
 #include "migrate/process/tree.h"
 
 static bool is_same(pid_t one, pid_t other, const char *what)
@@ -31,11 +33,11 @@ static bool is_same(pid_t one, pid_t other, const char *what)
  * outside any sandbox. Root may have its own mounts and a filter of system calls (globalview): it
  * can read the node's key, and so could do without a deputy.
  */
-static bool is_confined(const struct ucred *peer, pid_t unconfined)
+static bool is_confined(const struct ucred *peer, pid_t unconfined, bool counts_mounts)
 {
 	static const char *const places[] = { "ns/user", "ns/pid", "ns/net", "ns/ipc",
 					      "ns/uts",	 "root",   "ns/mnt" };
-	size_t nr = ARRAY_LEN(places) - (peer->uid ? 0 : 2);
+	size_t nr = ARRAY_LEN(places) - (peer->uid && counts_mounts ? 0 : 2);
 	struct proc_status s;
 
 	for (size_t i = 0; i < nr; i++)
@@ -44,21 +46,50 @@ static bool is_confined(const struct ucred *peer, pid_t unconfined)
 	return proc_status_read(peer->pid, &s) || (peer->uid && (s.no_new_privs || s.seccomp));
 }
 
+/* The same directory, and the top of its mount namespace: a chroot would hide other mounts. */
+static bool has_our_root(pid_t pid)
+{
+	const char *root = PROC_PATH("%d/root", pid);
+	struct stat ours, its;
+	char name[2];
+
+	return !stat("/", &ours) && !stat(root, &its) && ours.st_dev == its.st_dev &&
+	       ours.st_ino == its.st_ino && readlink(root, name, sizeof(name)) == 1;
+}
+
+/* Slurm gives a job its own mounts to keep /tmp tidy. Other mount namespaces may hide files. */
+static bool is_below_slurm(pid_t pid)
+{
+	char exe[PATH_MAX];
+
+	while ((pid = tree_parent(pid)) > 1)
+		if (!rights_owner(pid))
+			return !proc_exe(pid, exe, sizeof(exe)) &&
+			       strstr(basename(exe), "slurmstepd");
+	return false;
+}
+
 /* The namespaces of a job are no sandbox: only a process that was in none can have become a job. */
 int caller_find(struct caller *c, const char *state_dir, const struct ucred *peer)
 {
 	int r;
 
 	*c = (struct caller){ .root_dir = -1 };
-	if (!is_confined(peer, getpid()))
+	if (!is_confined(peer, getpid(), true))
 		return 0;
+	if (!is_confined(peer, getpid(), false) && has_our_root(peer->pid) &&
+	    is_below_slurm(peer->pid)) {
+		c->has_own_mounts = true;
+		c->root_dir = private_root(peer->pid);
+		return c->root_dir < 0 ? c->root_dir : 0;
+	}
 	r = jobs_new(state_dir, &c->jobs);
 	if (!r)
 		r = jobs_refresh(c->jobs);
 	if (r < 0)
 		return r;
 	c->job = jobs_by_pidns(c->jobs, tree_namespace(peer->pid, "pid"));
-	if (!c->job || is_confined(peer, c->job->root))
+	if (!c->job || is_confined(peer, c->job->root, true))
 		return -EPERM;
 	c->root_dir = private_root(peer->pid);
 	return c->root_dir < 0 ? c->root_dir : 0;
@@ -99,10 +130,12 @@ bool caller_has_own_dir(const struct caller *c, const char *path)
 	_cleanup_close_ int dir = -1;
 	struct stat jobs, nodes;
 
-	if (!c->job)
+	if (!c->job && !c->has_own_mounts)
 		return false;
 	dir = (int)syscall(SYS_openat2, c->root_dir, path, &how, sizeof(how));
 	if (dir < 0 || fstat(dir, &jobs))
-		return false;
+		return c->has_own_mounts;
+	if (c->has_own_mounts && faccessat(dir, ".", W_OK, 0))
+		return true;
 	return stat(path, &nodes) || jobs.st_dev != nodes.st_dev || jobs.st_ino != nodes.st_ino;
 }

@@ -14,7 +14,8 @@
 struct caller {
 	struct jobs *jobs;
 	const struct job *job; /* NULL: it is in none */
-	int root_dir; /* with a job: the caller's root directory */
+	bool has_own_mounts; /* from Slurm: it may only start, save and restart jobs that resume */
+	int root_dir; /* with either: the caller's root directory */
 };
 
 /* Needs root's rights. Returns 0, -EPERM if the caller is in a sandbox, or another -errno. */

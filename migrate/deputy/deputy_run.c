@@ -125,6 +125,11 @@ static int know_groups(struct asked *a, int sock)
 	return 0;
 }
 
+static int refuse_sandbox(struct asked *a)
+{
+	return refuse(a, -EPERM, "this command does not work in a sandbox or a container, and only for root under globalview: run it outside");
+}
+
 /* In the end he must still be there, and what he was: else it was another one's that we read. What he sends us is in his cgroup's memory. */
 static int know_peer(struct deputy *d, struct asked *a)
 {
@@ -140,8 +145,7 @@ static int know_peer(struct deputy *d, struct asked *a)
 		return d->pidfd;
 	r = caller_find(&a->caller, d->client.state_dir, &a->peer);
 	if (r == -EPERM)
-		return refuse(a, r, "this command does not work in a sandbox or a container, and only for root under "
-			      "globalview: run it outside");
+		return refuse_sandbox(a);
 	if (r)
 		return refuse(a, r, "cannot find out which job the calling process belongs to: %s", strerror(-r));
 	r = inherit_read(a->peer.pid, a->inherited);
@@ -232,6 +236,8 @@ static int read_request(struct asked *a, int file)
 
 static int take_binding(struct deputy *d, struct asked *a)
 {
+	if (a->caller.has_own_mounts && (a->order.type == MSG_goto ? !*a->msg.go.save : !(a->order.flags & ORDER_BOUND)))
+		return refuse_sandbox(a);
 	if (a->order.type == MSG_goto || !(a->order.flags & ORDER_BOUND))
 		return 0;
 	if (d->client.config->level < ORDER_BOUND_LEVEL)
@@ -301,8 +307,13 @@ static int check_directory(struct asked *a)
 			return -ENOMEM;
 		dir = dirname(copy);
 	}
+	if (a->caller.has_own_mounts && a->order.type == MSG_goto && a->msg.go.files && *a->msg.go.files &&
+	    caller_has_own_dir(&a->caller, a->msg.go.files))
+		return refuse_sandbox(a);
 	if (!dir || !caller_has_own_dir(&a->caller, dir))
 		return 0;
+	if (a->caller.has_own_mounts)
+		return refuse_sandbox(a);
 	return refuse(a, -EXDEV, "%.800s is private to this shell or job, because it has moved: "
 		      "use a directory on the cluster's filesystem", dir);
 }

@@ -211,7 +211,7 @@ static void common_opts(struct criu *c, CriuOpts *o, const char *images_dir, cha
 	o->has_file_locks = o->file_locks = true;
 	o->has_link_remap = o->link_remap = true;
 	o->has_ghost_limit = true;
-	o->ghost_limit = 64u << 20;
+	o->ghost_limit = options->has_large_ghosts ? UINT32_MAX : 64u << 20;
 	o->has_network_lock = true;
 	o->network_lock = CRIU_NETWORK_LOCK_METHOD__SKIP;
 }

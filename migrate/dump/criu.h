@@ -50,6 +50,7 @@ struct criu_options {
 	char **external;
 	size_t nr_external;
 	bool tcp_established;
+	bool has_large_ghosts; /* A removed file that is still open may have 4 GiB, and not only 64 MiB. */
 	bool is_epoch; /* The dump logs little, and leaves out connections that were not accepted yet. */
 	int error; /* -ENOMEM: an addition has failed, so criu_dump() or criu_restore() will */
 };

@@ -6,11 +6,15 @@
  * ended -> cfs-job goes down -> freed. The registry's file exists while its processes are here.
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
+#include <linux/nsfs.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 #include <utlist.h>
@@ -20,6 +24,7 @@
 #include "common/cleanup.h"
 #include "common/dir.h"
 #include "common/log.h"
+#include "common/proc.h"
 #include "migrate/guest/context.h"
 #include "migrate/guest/jobctl.h"
 #include "migrate/guest/guest.h"
@@ -140,8 +145,23 @@ int guest_limit(struct guest *g, const char *limits, char ret_name[LIMIT_NAME_LE
 	return r ? r : limits_write(g->cgroup, limits, ret_name);
 }
 
-int guest_spawn(struct service *svc, const char *id, uint32_t home, uint32_t moves, struct guest **ret_guest)
+/*
+ * The mounts of CALLER if they are not ours, as with Slurm's private /tmp; else -1. Programs run there as root, so root must have made them.
+ */
+static int open_other_mounts(pid_t caller)
 {
+	_cleanup_close_ int mounts = open(PROC_PATH("%d/ns/mnt", caller), O_RDONLY | O_CLOEXEC), owner = ioctl(mounts, NS_GET_USERNS);
+	struct stat st;
+
+	if (fstat(owner, &st) || st.st_ino != tree_namespace(getpid(), "user") || tree_namespace(caller, "pid") != tree_namespace(getpid(), "pid") ||
+	    tree_namespace(caller, "mnt") == tree_namespace(getpid(), "mnt"))
+		return -1;
+	return TAKE_FD(mounts);
+}
+
+int guest_spawn(struct service *svc, const char *id, uint32_t home, uint32_t moves, pid_t caller, struct guest **ret_guest)
+{
+	_cleanup_close_ int mounts = caller ? open_other_mounts(caller) : -1;
 	enum jobctl_stay restored = home == svc->conf.node_id ? JOBCTL_HOME : JOBCTL_AWAY;
 	char program[4096];
 	struct guest *g;
@@ -158,7 +178,7 @@ int guest_spawn(struct service *svc, const char *id, uint32_t home, uint32_t mov
 		return -ENOMEM;
 	g->job.home = home;
 	snprintf(program, sizeof(program), "%s/cfs-job", svc->conf.programs);
-	r = jobctl_spawn(program, g->sock, moves ? restored : JOBCTL_STARTED, svc->conf.pid_bits, &pid);
+	r = jobctl_spawn(program, g->sock, moves ? restored : JOBCTL_STARTED, svc->conf.pid_bits, mounts, &pid);
 	if (!r) {
 		give_cgroup(g, pid);
 		r = jobctl_connect(svc->loop, g->sock, pid, guest_down, g, &g->jc);

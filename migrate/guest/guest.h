@@ -70,8 +70,8 @@ bool guest_bind(struct guest *g, struct tree_proc caller, char ret_reason[REASON
 bool guest_has_lost_caller(const struct guest *g);
 
 /* Starts a cfs-job for job ID (HOME: where the job was started; MOVES so far). The guest is in
- * svc->guests. 0 or -errno. */
-int guest_spawn(struct service *svc, const char *id, uint32_t home, uint32_t moves,
+ * svc->guests. It gets the mounts of CALLER, unless that is 0. 0 or -errno. */
+int guest_spawn(struct service *svc, const char *id, uint32_t home, uint32_t moves, pid_t caller,
 		struct guest **ret_guest);
 /* It gets LIMITS (limits.h), which its cfs-job, and the criu of its next move, are not under. 0 or
  * -errno, and which one failed. */

@@ -66,7 +66,7 @@ static void child_exec(const char *program, const char *path, enum jobctl_stay s
 	_exit(127);
 }
 
-int jobctl_spawn(const char *program, const char *sock_path, enum jobctl_stay stay, unsigned pid_bits, pid_t *ret_pid)
+int jobctl_spawn(const char *program, const char *sock_path, enum jobctl_stay stay, unsigned pid_bits, int mounts, pid_t *ret_pid)
 {
 	_cleanup_close_ int listener = unix_listen(SOCK_SEQPACKET | SOCK_NONBLOCK, 0600, 4, "%s", sock_path);
 	struct clone_args args = { .flags = CLONE_NEWPID | CLONE_NEWNS, .exit_signal = SIGCHLD };
@@ -77,6 +77,8 @@ int jobctl_spawn(const char *program, const char *sock_path, enum jobctl_stay st
 	pid = (pid_t)syscall(SYS_clone3, &args, sizeof(args));
 	if (pid < 0)
 		return -errno;
+	if (pid == 0 && mounts >= 0 && (setns(mounts, CLONE_NEWNS) || unshare(CLONE_NEWNS)))
+		_exit(126);
 	if (pid == 0)
 		child_exec(program, sock_path, stay, pid_bits, listener);
 	*ret_pid = pid;

@@ -28,7 +28,8 @@ enum jobctl_stay {
 };
 
 /* Starts PROGRAM (cfs-job) in new pid and mount namespaces, listening at SOCK_PATH. Its pids will have at most PID_BITS. 0 or -errno. */
-int jobctl_spawn(const char *program, const char *sock_path, enum jobctl_stay stay, unsigned pid_bits, pid_t *ret_pid);
+int jobctl_spawn(const char *program, const char *sock_path, enum jobctl_stay stay, unsigned pid_bits,
+		 int mounts /* the namespace of which it gets a copy; -1: ours */, pid_t *ret_pid);
 /* PID: of the cfs-job, as seen here; 0: ask the socket. -ECONNREFUSED: it is not there any more. */
 int jobctl_connect(uv_loop_t *loop, const char *sock_path, pid_t pid, jobctl_down down, void *ctx, struct jobctl **ret_jc);
 /* Kills it, and with it everything in the job. `down` follows. */

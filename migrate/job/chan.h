@@ -91,6 +91,10 @@ enum job_op {
 	JOB_VM_STREAMS = 102,
 	JOB_PIDS = 112, /* The descriptor is a socket to the job's cfs-pids. */
 	JOB_NODE_LEASE = 113, /* The descriptor is a pidfd of cfs-lease. The job is killed when that ends. */
+	/* Before JOB_PAIR_WATCH. The descriptor is the socket of file_report.h. `keeps_no_list`: JOB_PAIR_WRITTEN is not needed. */
+	JOB_SUPERVISOR = 114,
+	/* The descriptor is a file of reports, of which the last is a question. -> its answer. -ENOTCONN: there is no supervisor. */
+	JOB_ASK_SUPERVISOR = 115,
 };
 
 /* What cfs-job writes to that socket, one byte each. */
@@ -155,7 +159,7 @@ union job_args {
 	struct { int64_t epoch_ms, term, standby; } pair;
 	struct { int64_t term, standby, lease_until /* boot_time_ms() */; } hold;
 	struct { int64_t run_us, for_ms; } pause;
-	int64_t is_partial;
+	int64_t is_partial, keeps_no_list;
 	int64_t pipe_fds[3], criu_fd, follows_links, goes_on, net_flags, lease_until, group, wait_status, vm_fd;
 };
 

@@ -303,6 +303,7 @@ static int execute(struct jobd *j, int *fd)
 		cleanup_close_p(&j->node_lease);
 		j->node_lease = TAKE_FD(*fd);
 		return j->node_lease < 0 ? -EBADF : 0;
+	case JOB_SUPERVISOR: return supervisor_attach(j, fd);
 	case JOB_VM_FILE:
 		j->is_vm = true;
 		return job_vm_add_file(*fd, (int)j->in.args.vm_fd);
@@ -336,6 +337,7 @@ static void do_request(struct jobd *j, int fd)
 	case JOB_HELLO: do_hello(j); break;
 	case JOB_CRIU: do_criu(j); break;
 	case JOB_CRIU_FILE: do_criu_file(j, fd); break;
+	case JOB_ASK_SUPERVISOR: supervisor_ask(j, fd); break;
 	case JOB_AWAIT_EXIT:
 		j->exit_awaited = true;
 		j->exit_seq = j->in.seq;
@@ -485,6 +487,7 @@ static void run(struct jobd *j)
 			{ .fd = j->pair.written.contents, .events = POLLIN },
 			{ .fd = j->pair.written.names, .events = POLLIN },
 			{ .fd = streams_unrelayed_tty(j), .events = POLLIN },
+			{ .fd = j->supervisor, .events = supervisor_events(j) },
 		};
 
 		if (poll(p, sizeof(p) / sizeof(p[0]), job_pair_enforce(&j->pair, timeout_ms)) < 0 && errno != EINTR)
@@ -504,6 +507,7 @@ static void run(struct jobd *j)
 		streams_pull(j, &j->relay.err);
 		note_group(j);
 		reap(j);
+		supervisor_serve(j);
 		streams_discard_tty(j);
 		if (j->state == JOB_RUNNING)
 			job_parent_tend(&j->parent);
@@ -567,7 +571,7 @@ int main(int argc, char **argv)
 	j->tty = JOB_TTY_NONE;
 	j->pair = JOB_PAIR_NONE;
 	j->parent = JOB_PARENT_NONE;
-	j->conn = j->criu_sock = j->pages_guard = j->pids = j->node_lease = -1;
+	j->conn = j->criu_sock = j->pages_guard = j->pids = j->node_lease = j->supervisor = -1;
 	j->job_ends[0] = j->job_ends[1] = j->job_ends[2] = -1;
 	j->path = argv[1];
 	j->sigfd = r ? r : setup_signals();
@@ -582,6 +586,7 @@ int main(int argc, char **argv)
 		signals_flush(j);
 	unlink(j->path);
 	relay_release(&j->relay);
+	wire_writer_release(&j->reports);
 	free(j->criu_files);
 	free(j);
 	return 0;

@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/job/file_report.h"
 #include "migrate/job/job_written.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/fanotify.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/sysmacros.h>
@@ -13,6 +17,10 @@
 #include "common/mounts.h"
 #include "common/text_file.h"
 #include "migrate/files/cache_paths.h"
+
+#define GROUPS_LIMIT "/proc/sys/fs/fanotify/max_user_groups"
+
+enum { REPORTS_MAX = 64 << 20, READS_PER_UPDATE = 128, GROUPS_MAX = 8192 };
 
 /* ---- the list ---- */
 
@@ -38,7 +46,8 @@ static void forget_removed(struct job_written *w)
 
 static void add(struct job_written *w, int dir, const char *name, int flags)
 {
-	_cleanup_close_ int fd = openat(dir, name, O_PATH | O_CLOEXEC | flags);
+	_cleanup_close_ int fd = w->keeps_no_list ? -1 :
+						    openat(dir, name, O_PATH | O_CLOEXEC | flags);
 	char path[PATH_MAX];
 	struct statx st;
 	dev_t dev;
@@ -77,25 +86,84 @@ ssize_t job_written_list(struct job_written *w, char *ret_paths, size_t size, bo
 	forget_removed(w);
 	for (i = 0; i < w->nr_files && len + PATH_MAX <= size; i++)
 		len += text_file_read_link(FD_PATH(w->files[i].fd), ret_paths + len, PATH_MAX) + 1;
-	*ret_is_partial = w->error || i < w->nr_files;
+	*ret_is_partial = w->error || w->keeps_no_list || i < w->nr_files;
 	return len ? (ssize_t)len : w->error;
+}
+
+/* ---- reports ---- */
+
+static void report(struct job_written *w, struct file_report r)
+{
+	if (!w->reports || w->has_lost_reports)
+		return;
+	if (w->reports->len > REPORTS_MAX)
+		r = (struct file_report){ REPORT_FAILED, EOVERFLOW, "" };
+	w->has_lost_reports = r.flags == REPORT_FAILED;
+	file_report_put(w->reports, r);
+}
+
+/* The event is about NAME in the directory FD, or without a name about FD. */
+static void report_event(struct job_written *w, uint64_t mask, int fd, const char *name)
+{
+	const uint32_t flags = (mask & FAN_CLOSE_NOWRITE ? REPORT_READ : 0) |
+			       (mask & FAN_CLOSE_WRITE ? REPORT_WRITTEN : 0) |
+			       (mask & FAN_CREATE ? REPORT_CREATED : 0) |
+			       (mask & FAN_MOVED_TO ? REPORT_RENAMED : 0) |
+			       (mask & (FAN_DELETE | FAN_MOVED_FROM) ? REPORT_REMOVED : 0);
+	char path[PATH_MAX + NAME_MAX + 2];
+	struct statx st;
+	size_t len;
+
+	if (!w->reports || !exists(fd, &st))
+		return;
+	len = text_file_read_link(FD_PATH(fd), path, PATH_MAX);
+	if (name)
+		len += (size_t)snprintf(path + len, NAME_MAX + 2, "%s%s", len > 1 ? "/" : "", name);
+	if (!len || len >= PATH_MAX - 1)
+		report(w, (struct file_report){ REPORT_FAILED, ENAMETOOLONG, "" });
+	else if (!path_is_within(path, w->ignored))
+		report(w, (struct file_report){ flags, name ? 0 : st.stx_ino, path });
 }
 
 /* ---- events ---- */
 
-static void add_name(struct job_written *w, struct fanotify_event_info_fid *info)
+/* A bind mount, such as a private /tmp, also opens handles from outside its own directory. */
+static bool is_below_mount(int dir, const char *mount)
+{
+	char path[PATH_MAX];
+
+	return text_file_read_link(FD_PATH(dir), path, sizeof(path)) && path_is_within(path, mount);
+}
+
+static void add_name(struct job_written *w, uint64_t mask, struct fanotify_event_info_fid *info)
 {
 	struct file_handle *handle = (struct file_handle *)info->handle;
+	const char *name = (const char *)handle->f_handle + handle->handle_bytes;
 
-	for (size_t i = 0; i < w->nr_filesystems; i++) {
+	/* Later mounts come first, because they show the directory under the job's name for it. */
+	for (size_t i = w->nr_filesystems; i-- > 0;) {
 		_cleanup_close_ int mount = -1, dir = -1;
 
 		if (memcmp(w->filesystems[i].fsid, &info->fsid, sizeof(info->fsid)) != 0)
 			continue;
 		mount = open(w->filesystems[i].dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 		dir = open_by_handle_at(mount, handle, O_PATH | O_CLOEXEC);
-		add(w, dir, (const char *)handle->f_handle + handle->handle_bytes, O_NOFOLLOW);
+		if (!is_below_mount(dir, w->filesystems[i].dir))
+			continue;
+		report_event(w, mask, dir, name);
+		if (mask & (FAN_CREATE | FAN_MOVED_TO))
+			add(w, dir, name, O_NOFOLLOW);
+		return;
 	}
+}
+
+/* Only a job that reports is watched on CFS, and its list must not have those files. */
+static bool is_on_fuse(const struct job_written *w, int fd)
+{
+	struct statfs st;
+
+	return w->reports && !w->keeps_no_list && !fstatfs(fd, &st) &&
+	       st.f_type == FUSE_SUPER_MAGIC;
 }
 
 /* The pid is that of our namespace, also of a process that has ended, and 0 for all others. */
@@ -104,23 +172,27 @@ static void take_event(struct job_written *w, int group, char *event)
 	struct fanotify_event_metadata e;
 
 	memcpy(&e, event, sizeof(e)); /* Events with names are aligned to only four bytes. */
+	if (e.mask & FAN_Q_OVERFLOW)
+		report(w, (struct file_report){ REPORT_FAILED, EOVERFLOW, "" });
+	else if (e.pid > 1 && e.fd >= 0)
+		report_event(w, e.mask, e.fd, NULL);
 	if (e.mask & FAN_Q_OVERFLOW && group == w->contents)
 		w->error = -EOVERFLOW;
-	else if (e.pid > 1 && e.fd >= 0)
+	else if (e.pid > 1 && e.mask & FAN_CLOSE_WRITE && !is_on_fuse(w, e.fd))
 		add(w, AT_FDCWD, FD_PATH(e.fd), 0);
 	else if (e.pid > 1 && e.event_len > e.metadata_len)
-		add_name(w, (struct fanotify_event_info_fid *)(event + e.metadata_len));
+		add_name(w, e.mask, (struct fanotify_event_info_fid *)(event + e.metadata_len));
 	if (e.fd >= 0)
 		close(e.fd);
 }
 
 /* Bounded, because the events of other processes may never end. */
-static void read_events(struct job_written *w, int group)
+static void read_events(struct job_written *w, int group, int nr_reads)
 {
 	uint32_t events[1024];
 	ssize_t len;
 
-	for (int n = 0; group >= 0 && n < 128; n++) {
+	for (int n = 0; group >= 0 && n < nr_reads; n++) {
 		len = read(group, events, sizeof(events));
 		if (len < 0 && errno == EAGAIN)
 			return;
@@ -131,20 +203,36 @@ static void read_events(struct job_written *w, int group)
 
 void job_written_update(struct job_written *w)
 {
-	read_events(w, w->contents);
-	read_events(w, w->names);
+	read_events(w, w->contents, READS_PER_UPDATE);
+	read_events(w, w->names, READS_PER_UPDATE);
+}
+
+/* Each read takes at least one event. */
+static void drain_group(struct job_written *w, int group)
+{
+	int bytes = 0;
+
+	ioctl(group, FIONREAD, &bytes);
+	read_events(w, group, bytes / (int)FAN_EVENT_METADATA_LEN);
+}
+
+void job_written_drain(struct job_written *w)
+{
+	drain_group(w, w->contents);
+	drain_group(w, w->names);
 }
 
 /* ---- marks ---- */
 
-static bool holds_local_files(const struct mounts_entry *e)
+static bool is_watched(const struct job_written *w, const struct mounts_entry *e)
 {
 	static const char others[] =
 		"autofs,binfmt_misc,bpf,cgroup,cgroup2,configfs,debugfs,devpts,devtmpfs,efivarfs,"
 		"fusectl,mqueue,nsfs,proc,pstore,securityfs,selinuxfs,sysfs,tracefs";
 
 	if (!mounts_has_option(e->flags, "rw") || mounts_has_option(others, e->type) ||
-	    mounts_is_files(e->type, e->source) || mounts_is_proc(e->type, e->source))
+	    (!w->reports && mounts_is_files(e->type, e->source)) ||
+	    mounts_is_proc(e->type, e->source))
 		return false;
 	/* A user's FUSE daemon could keep us waiting. */
 	return strncmp(e->type, "fuse", 4) != 0 || mounts_has_option(e->options, "user_id=0");
@@ -154,16 +242,20 @@ static bool holds_local_files(const struct mounts_entry *e)
 static void watch_names(struct job_written *w, const struct mounts_entry *e)
 {
 	struct written_filesystem *fs = &w->filesystems[w->nr_filesystems];
+	const uint64_t removals = w->reports ? FAN_DELETE | FAN_MOVED_FROM : 0;
 	struct statfs st;
 
 	if (w->nr_filesystems == WRITTEN_FILESYSTEMS_MAX || !strncmp(e->type, "fuse", 4) ||
 	    fanotify_mark(w->names, FAN_MARK_ADD | FAN_MARK_FILESYSTEM | FAN_MARK_ONLYDIR,
-			  FAN_CREATE | FAN_MOVED_TO | FAN_ONDIR, AT_FDCWD, e->dir) ||
-	    statfs(e->dir, &st))
+			  FAN_CREATE | FAN_MOVED_TO | FAN_ONDIR | removals, AT_FDCWD, e->dir) ||
+	    statfs(e->dir, &st)) {
+		report(w, (struct file_report){ REPORT_UNWATCHED, 0, e->dir });
 		return;
+	}
 	memcpy(fs->fsid, &st.f_fsid, sizeof(fs->fsid));
 	for (const struct written_filesystem *known = w->filesystems; known < fs; known++)
-		if (!memcmp(known->fsid, fs->fsid, sizeof(fs->fsid)))
+		if (!memcmp(known->fsid, fs->fsid, sizeof(fs->fsid)) &&
+		    (!w->reports || !strcmp(known->dir, e->dir)))
 			return;
 	fs->dir = strdup(e->dir);
 	w->nr_filesystems += fs->dir != NULL;
@@ -175,11 +267,11 @@ static int watch_mounts(struct job_written *w)
 	int r = mounts_read(&all, 0);
 
 	for (const struct mounts_entry *e = all.v; !r && e < all.v + all.nr; e++) {
-		if (!holds_local_files(e) || mounts_at(&all, e->dir) != e)
+		if (!is_watched(w, e) || mounts_at(&all, e->dir) != e)
 			continue;
 		/* Other errors mean that the job cannot reach the mount either. */
-		if (!fanotify_mark(w->contents, FAN_MARK_ADD | FAN_MARK_MOUNT, FAN_CLOSE_WRITE,
-				   AT_FDCWD, e->dir))
+		if (!fanotify_mark(w->contents, FAN_MARK_ADD | FAN_MARK_MOUNT,
+				   w->reports ? FAN_CLOSE : FAN_CLOSE_WRITE, AT_FDCWD, e->dir))
 			watch_names(w, e);
 		else if (errno == ENOSPC || errno == ENOMEM)
 			r = -errno;
@@ -187,21 +279,40 @@ static int watch_mounts(struct job_written *w)
 	return r;
 }
 
+/* The kernel's default allows only 64 watched jobs on a node. */
+static bool allow_more_groups(void)
+{
+	const uint64_t limit = text_file_number(GROUPS_LIMIT, "", 10);
+	char text[24];
+
+	snprintf(text, sizeof(text), "%u", 2 * (unsigned)limit);
+	return limit && limit < GROUPS_MAX && !text_file_write(GROUPS_LIMIT, text);
+}
+
 static int open_group(int *group, unsigned flags)
 {
-	if (*group < 0)
+	while (*group < 0) {
 		*group = fanotify_init(FAN_CLASS_NOTIF | FAN_CLOEXEC | FAN_NONBLOCK | flags,
 				       O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-	return *group < 0 ? -errno : 0;
+		if (*group < 0 && errno != EMFILE)
+			return -errno;
+		if (*group < 0 && !allow_more_groups())
+			return -EMFILE;
+	}
+	return 0;
 }
 
 void job_written_watch(struct job_written *w, const char *ignored)
 {
-	int r = open_group(&w->contents, 0) ?: open_group(&w->names, FAN_REPORT_DFID_NAME);
+	const unsigned queue = w->reports ? FAN_UNLIMITED_QUEUE : 0;
+	int r = open_group(&w->contents, queue) ?:
+						  open_group(&w->names, queue | FAN_REPORT_DFID_NAME);
 
 	snprintf(w->ignored, sizeof(w->ignored), "%s", ignored);
 	r = r ?: watch_mounts(w);
 	w->error = w->error ?: r;
+	if (r)
+		report(w, (struct file_report){ REPORT_FAILED, (uint64_t)-r, "" });
 }
 
 void job_written_release(struct job_written *w)

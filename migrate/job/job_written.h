@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * The files outside CFS that a paired job has written or named, for as long as they exist. Its
- * standby lacks them (docs/design/pairs.md). Only for cfs-job, which has the job's namespaces.
+ * standby lacks them (docs/design/pairs.md). For a job that resumes, all the files that it uses are
+ * also reported (file_report.h). Only for cfs-job, which has the job's namespaces.
  */
 #ifndef CFS_MIGRATE_JOB_JOB_WRITTEN_H
 #define CFS_MIGRATE_JOB_JOB_WRITTEN_H
@@ -11,12 +12,16 @@
 #include <stddef.h>
 #include <sys/types.h>
 
+#include "wire/codec.h"
+
 enum { WRITTEN_FILES_MAX = 256, WRITTEN_FILESYSTEMS_MAX = 64 };
 
 /* Starts as JOB_WRITTEN_NONE. */
 struct job_written {
 	int contents, names; /* fanotify groups; -1: none */
 	int error; /* -errno: the list is incomplete */
+	struct wire_writer *reports; /* NULL: nobody wants any */
+	bool keeps_no_list, has_lost_reports;
 	char ignored[PATH_MAX]; /* CRIU writes there from within the job */
 	size_t nr_files, nr_filesystems;
 	struct written_file {
@@ -38,6 +43,8 @@ void job_written_watch(struct job_written *w, const char *ignored);
 void job_written_release(struct job_written *w);
 /* Reads the events of both groups. */
 void job_written_update(struct job_written *w);
+/* The same for all events that are waiting now, however many they are. */
+void job_written_drain(struct job_written *w);
 /* Stores as many paths as fit, each with a NUL. Their length, or the `error` if there are none. */
 ssize_t job_written_list(struct job_written *w, char *ret_paths, size_t size, bool *ret_is_partial);
 /* PATHS are from job_written_list() on the node that the job has left. */

@@ -40,6 +40,11 @@ struct jobd {
 	int pids; /* of JOB_PIDS; -1 */
 	uint64_t lease_until; /* of JOB_LEASE; 0: it needs none */
 	int node_lease; /* of JOB_NODE_LEASE; -1 */
+	int supervisor; /* of JOB_SUPERVISOR; -1 */
+	struct wire_writer reports; /* that it has not got yet */
+	unsigned nr_questions; /* that it has not answered yet */
+	uint32_t question_seq;
+	bool awaits_answer;
 	struct job_pair pair;
 	struct relay relay;
 	int layers; /* -1: the job has not moved */
@@ -62,7 +67,7 @@ static inline struct relay_in *input(struct jobd *j, enum job_input which)
 static inline void drop_conn(struct jobd *j)
 {
 	close(TAKE_FD(j->conn));
-	j->exit_awaited = false;
+	j->exit_awaited = j->awaits_answer = false;
 	j->read_rq.op = j->write_rq[JOB_STDIN].op = j->write_rq[JOB_TYPED].op = 0;
 }
 
@@ -108,6 +113,16 @@ void streams_pull(const struct jobd *j, struct relay_out *o);
 /* Both are about the output. */
 bool streams_empty(const struct jobd *j);
 bool streams_ended(const struct jobd *j);
+
+/* ---- job_supervisor.c ---- */
+
+/* JOB_SUPERVISOR. Takes *FD. 0 or -errno. */
+int supervisor_attach(struct jobd *j, int *fd);
+/* JOB_ASK_SUPERVISOR. Replies itself, now or later. */
+void supervisor_ask(struct jobd *j, int fd);
+/* For poll(2). */
+short supervisor_events(const struct jobd *j);
+void supervisor_serve(struct jobd *j);
 
 /* ---- job_signals.c ---- */
 

@@ -27,7 +27,9 @@
 #include "common/proc.h"
 #include "migrate/dump/replace.h"
 #include "migrate/guest/guest.h"
+#include "migrate/job/file_report.h"
 #include "migrate/move/cpu_check.h"
+#include "migrate/move/substitutes.h"
 #include "migrate/plan/files.h"
 #include "migrate/dump/images.h"
 #include "common/process/long_work.h"
@@ -62,6 +64,7 @@ struct load {
 	char job[JOB_ID_MAX], images_path[256];
 	bool decided;
 	struct messages begin, files, restore;
+	struct msg_move_restore_req restore_request; /* points into `restore` */
 	struct messages offers; /* none if an older version saved it */
 	struct messages vm; /* IMAGES_VM; none for a process */
 	struct messages backing; /* SAVED_BACKING */
@@ -185,11 +188,11 @@ static int open_copy(const struct msg_move_file_req *f, int root, int access_mod
 /* What was written down of the copy must hold means another inode now. */
 static void exchange_inode(struct msg_move_restore_req *restore, uint64_t old, uint64_t new)
 {
-	uint8_t *p = (uint8_t *)(uintptr_t)restore->uses.p;
+	struct file_use use;
 
-	for (size_t i = 0; i + FILE_USE_LEN <= restore->uses.len; i += FILE_USE_LEN)
-		if (get_le16(p + i + 6) == FILE_CLUSTER && get_le64(p + i + 24) == old)
-			put_le64(p + i + 24, new);
+	for (size_t i = 0; file_use_get(&restore->uses, i, &use); i++)
+		if (use.class == FILE_CLUSTER && use.what == old)
+			file_use_set_inode(&restore->uses, i, new);
 }
 
 static const char *explain(int error)
@@ -269,7 +272,7 @@ static void note_restored(void *ctx, const char *path, uint64_t old, uint64_t ne
 
 	l->nr_overwritten++;
 	format_line(l->overwritten, sizeof(l->overwritten), "%s/%s", l->dir.head.path, path);
-	exchange_inode(&l->msg.restore, old, new);
+	exchange_inode(&l->restore_request, old, new);
 }
 
 static int put_back_dir(struct load *l)
@@ -292,11 +295,9 @@ static int put_back_files(struct load *l)
 	_cleanup_close_ int root = open("/", O_PATH | O_DIRECTORY | O_CLOEXEC);
 	struct messages copies = { 0 };
 	struct msg_move_file_req f;
-	struct wire_reader rd = { (uint8_t *)l->restore.buf, (uint8_t *)l->restore.buf + l->restore.len };
-	int r = saved_next_message(&rd, MSG_move_restore, &l->msg.restore) == 1 ? 0 : -EBADMSG;
+	struct wire_reader rd;
+	int r = l->backing.buf ? check_backing_files(l, root) : 0;
 
-	if (!r && l->backing.buf)
-		r = check_backing_files(l, root);
 	if (!r && l->dir.nr)
 		r = put_back_dir(l);
 	if (!r)
@@ -311,7 +312,7 @@ static int put_back_files(struct load *l)
 		}
 		r = put_back_file(l, &f, root, &ino);
 		if (!r)
-			exchange_inode(&l->msg.restore, f.move, ino);
+			exchange_inode(&l->restore_request, f.move, ino);
 		else
 			refuse(l, r, "%.800s: %s", f.path, explain(r));
 	}
@@ -367,6 +368,19 @@ static int read_all(struct load *l, struct saved *s)
 	return r == -ENOENT ? private_base_adopt(l->images_path, l->svc->conf.node_id) ?: find_warnings(l) : r;
 }
 
+static int take_substitutes(struct load *l, const struct rights *user)
+{
+	struct wire_reader rd = { (uint8_t *)l->restore.buf, (uint8_t *)l->restore.buf + l->restore.len };
+
+	if (saved_next_message(&rd, MSG_move_restore, &l->restore_request) != 1)
+		return -EBADMSG;
+	if (l->req->caller)
+		return substitutes_apply(l->saved.dir, user, l->images_path, &l->restore_request.uses);
+	if (!faccessat(l->saved.dir, FILE_REPORT_NEEDS_SUPERVISOR, F_OK, AT_SYMLINK_NOFOLLOW))
+		refuse(l, -EOPNOTSUPP, "%.800s: only cfs run --resume can put back the local files of this job: run its command again", l->req->dir);
+	return 0;
+}
+
 static void check_signer(struct load *l, uint32_t node, const uint8_t key[32])
 {
 	int r = config_gate(l->svc->config, node, key);
@@ -400,7 +414,7 @@ static void read_directory(uv_work_t *w)
 		refuse(l, -EPERM, "%.800s: another user has saved this checkpoint: restart it as that user or as root",
 		       l->req->dir);
 	if (!r && !l->error)
-		r = read_all(l, &l->saved);
+		r = read_all(l, &l->saved) ?: take_substitutes(l, &reader);
 	if (r)
 		refuse(l, r, "%.800s: %s", l->req->dir, explain(r));
 }
@@ -419,14 +433,11 @@ static void mention_overwritten(struct load *l)
 
 static void finish(struct load *l)
 {
-	struct msg_move_restore_req restore = { 0 };
-	struct wire_reader rd = { (uint8_t *)l->restore.buf, (uint8_t *)l->restore.buf + l->restore.len };
 	struct msg_job_load_rep rep = { .error = wire_status_from_errno(l->error), .reason = l->error ? l->reason : l->warning, .job = l->job, .node = l->target };
 	const struct guest *g = l->error ? NULL : guest_by_id(l->svc, l->job);
 	const pid_t first = g ? guest_first_process(g) : 0;
 
-	if (!l->error && saved_next_message(&rd, MSG_move_restore, &restore) == 1)
-		rep.tty = restore.io.tty;
+	rep.tty = l->restore_request.io.tty;
 	if (first)
 		rep.cpid = guest_cpid(l->svc, g, g->root, first);
 	if (l->error && l->nr_overwritten)
@@ -482,6 +493,7 @@ static void ask_begin(struct load *l)
 /* Its processes get new cluster pids: the old ones may be others' by now. */
 static void ask_restore(struct load *l)
 {
+	l->msg.restore = l->restore_request;
 	l->msg.restore.move = l->move;
 	l->msg.restore.pids = (struct wire_blob){ 0 };
 	l->msg.restore.parent = l->msg.restore.parent_cpid = 0; /* whoever that was has nothing to do with it */

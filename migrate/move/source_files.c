@@ -19,6 +19,7 @@
 
 #include "common/array.h"
 #include "common/cleanup.h"
+#include "migrate/job/file_report.h"
 #include "migrate/move/file_copy.h"
 #include "migrate/move/file_offer.h"
 #include "migrate/plan/digest.h"
@@ -60,6 +61,8 @@ struct source_files {
 	struct rights **rights;
 	size_t nr_rights;
 	struct wire_writer uses;
+	struct wire_writer held; /* for the supervisor */
+	bool reports_held;
 	struct reasons reasons;
 	char caches[CACHES_MAX][KEY_SIZE]; /* the keys of nscd's, which a process may map at any time */
 	size_t nr_caches;
@@ -95,6 +98,7 @@ void source_files_release(struct source *s)
 	free(f->rights);
 	free(f->reasons.text);
 	wire_writer_release(&f->uses);
+	wire_writer_release(&f->held);
 	free(f);
 	s->files = NULL;
 }
@@ -102,6 +106,11 @@ void source_files_release(struct source *s)
 struct wire_blob source_file_uses(const struct source *s)
 {
 	return (struct wire_blob){ s->files->uses.buf, (uint32_t)s->files->uses.len };
+}
+
+struct wire_blob source_files_held(const struct source *s)
+{
+	return wire_blob_of(&s->files->held);
 }
 
 bool source_files_is_user(const struct source *s, uint32_t uid)
@@ -282,6 +291,20 @@ static void note_mount(struct source_files *f, const struct held *h)
 			f->mounted[i] = strdup(h->link);
 }
 
+/* CRIU makes a file without a name anew in its directory. */
+static int report_held(struct source_files *f, const struct held *h, enum file_class class, uint64_t what)
+{
+	const bool writes = (h->flags & O_ACCMODE) != O_RDONLY && (h->kind != HELD_MAP || h->shared);
+	char dir[PATH_MAX];
+
+	if (class == FILE_CLUSTER || class == FILE_PRIVATE)
+		return file_report_put(&f->held, (struct file_report){ REPORT_HELD | (writes ? REPORT_HELD_WRITABLE : 0), what, h->link });
+	if (class != FILE_GONE)
+		return 0;
+	snprintf(dir, sizeof(dir), "%.*s", (int)(strrchr(h->link, '/') - h->link), h->link);
+	return file_report_put(&f->held, (struct file_report){ REPORT_HELD, 0, dir });
+}
+
 static int take(void *ctx, const struct held *h)
 {
 	struct source_files *f = ctx;
@@ -313,6 +336,8 @@ static int take(void *ctx, const struct held *h)
 	}
 	if (!r && plan_place_of(&f->cfs, h))
 		r = ask_for_place(f, plan_place_of(&f->cfs, h));
+	if (!r && f->reports_held)
+		r = report_held(f, h, class, what);
 	use = file_use_of(h, f->nspid, class, what);
 	return r ? r : file_use_put(&f->uses, &use);
 }
@@ -367,6 +392,7 @@ void source_files_look_again(struct source *s)
 	int r;
 
 	f->stopped = true;
+	f->reports_held = s->is_supervised;
 	r = look(s);
 	if (r)
 		reasons_add(&s->reasons, "unknown: the files of the process cannot be read: %s", strerror(-r));

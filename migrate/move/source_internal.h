@@ -38,6 +38,8 @@ void source_files_look_again(struct source *s);
 void source_files_ask(struct source *s, void (*done)(struct source *s));
 /* What the copy must hold; valid as long as S. */
 struct wire_blob source_file_uses(const struct source *s);
+/* The files of the stopped tree, as reports for its supervisor (migrate/job/file_report.h). */
+struct wire_blob source_files_held(const struct source *s);
 void source_files_release(struct source *s);
 
 /* The directory of the images is there: begins to send what comes into it. 0 or -errno. */

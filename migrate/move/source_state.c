@@ -52,10 +52,13 @@ void source_tell_kept_warnings(struct source *s)
 
 void source_devs(const struct source *s, bool as_copies, struct plan_devs *ret_devs)
 {
-	if (s->conf.devs && as_copies == s->as_copies)
+	if (s->conf.devs && as_copies == s->as_copies) {
 		*ret_devs = *s->conf.devs;
-	else
-		plan_devs_of_tree(&s->tree, s->svc->conf.cfs_type, as_copies, ret_devs);
+		return;
+	}
+	plan_devs_of_tree(&s->tree, s->svc->conf.cfs_type, as_copies, ret_devs);
+	if (as_copies && s->saves_local)
+		plan_devs_add_saved(&s->tree, ret_devs);
 }
 
 void source_take_answer(struct source *s, int status, const char *reason)

@@ -460,7 +460,7 @@ static void act_open(struct target *t)
 	int r = images_create(t->images_path);
 
 	if (!r)
-		r = guest_spawn(t->svc, t->id, t->home, t->moves, &t->guest);
+		r = guest_spawn(t->svc, t->id, t->home, t->moves, load_caller(t->svc, t->move).pid, &t->guest);
 	if (r) {
 		snprintf(t->reason, sizeof(t->reason), "cannot create the job on the target: %s", strerror(-r));
 		t->guest = NULL;

@@ -190,3 +190,11 @@ unsigned file_uses_free_pty(const struct wire_blob *uses)
 		number++;
 	return number;
 }
+
+void file_use_set_inode(const struct wire_blob *uses, size_t nr, uint64_t ino)
+{
+	uint8_t *p = (uint8_t *)(uintptr_t)uses->p + nr * FILE_USE_LEN;
+
+	put_le16(p + 6, FILE_CLUSTER);
+	put_le64(p + 24, ino);
+}

@@ -172,6 +172,8 @@ struct plan_devs {
 	uint64_t own[PRIVATE_DIRS]; /* 0: this one is not private */
 	bool has_moved; /* they are a job's own mounts */
 	struct data_dirs data; /* the directories that it goes on using at home; none if its files travel as copies */
+	struct data_dirs saved; /* where a supervisor saves the local files that it writes, or that `user` owns; else none */
+	uint32_t user;
 	uint64_t homefs; /* the device through which it uses them now; 0: they are this node's */
 	struct plan_foreign {
 		uint64_t dev;
@@ -182,9 +184,13 @@ struct plan_devs {
 void plan_devs_read(pid_t pid, const char *type, struct plan_devs *ret_devs);
 /* The same with those directories that a tree has only when it works in them. AS_COPIES: as in struct plan_conf. */
 void plan_devs_of_tree(const struct tree *tree, const char *type, bool as_copies, struct plan_devs *ret_devs);
+/* Sets `saved` and `user`. */
+void plan_devs_add_saved(const struct tree *tree, struct plan_devs *devs);
 bool plan_devs_has(const struct plan_devs *devs, uint64_t dev);
 /* The data directories of a tree that is on the node of its files. Waits for no network filesystem. */
 void plan_data_dirs(const struct tree *tree, struct data_dirs *ret_dirs);
+/* Is the open file FD on a disk of this node alone, or in its memory? */
+bool plan_is_on_local_disk(int fd);
 /* Is E a mount of the cluster's files, which have the filesystem type TYPE? */
 bool plan_is_cluster_mount(const struct mounts_entry *e, const char *type);
 /* Is it in a data directory, so that the tree goes on using the very file? */

@@ -25,7 +25,7 @@ bool plan_is_cluster_mount(const struct mounts_entry *e, const char *type)
 }
 
 /* What other nodes may have, too, as /home over NFS, is not private. */
-static bool is_local(int fd)
+bool plan_is_on_local_disk(int fd)
 {
 	static const uint32_t types[] = {
 		EXT4_SUPER_MAGIC, XFS_SUPER_MAGIC, BTRFS_SUPER_MAGIC, F2FS_SUPER_MAGIC, ZFS_MAGIC, TMPFS_MAGIC, OVERLAYFS_SUPER_MAGIC
@@ -45,7 +45,7 @@ static uint64_t dev_of(const struct plan_devs *devs, pid_t pid, int dir)
 	_cleanup_close_ int root = private_root(pid), at = private_open(root, private_dirs[dir], O_PATH);
 	struct stat st;
 
-	return !fstat(at, &st) && (PRIVATE_ALWAYS & 1u << dir || st.st_dev == devs->homefs || is_local(at)) ? st.st_dev : 0;
+	return !fstat(at, &st) && (PRIVATE_ALWAYS & 1u << dir || st.st_dev == devs->homefs || plan_is_on_local_disk(at)) ? st.st_dev : 0;
 }
 
 static void scan_data_dirs(pid_t pid, const struct mounts *m, struct data_dirs *dirs)
@@ -88,7 +88,7 @@ static void read_devs(pid_t pid, const char *type, bool as_copies, struct plan_d
 
 	ret_devs->nr = 0;
 	ret_devs->homefs = 0;
-	ret_devs->data = (struct data_dirs){ 0 };
+	ret_devs->data = ret_devs->saved = (struct data_dirs){ 0 };
 	mounts_read(&m, pid); /* A failure leaves the table empty. */
 	for (size_t i = 0; i < m.nr; i++) {
 		const struct mounts_entry *e = &m.v[i];
@@ -142,6 +142,12 @@ void plan_devs_of_tree(const struct tree *tree, const char *type, bool as_copies
 	}
 }
 
+void plan_devs_add_saved(const struct tree *tree, struct plan_devs *devs)
+{
+	plan_data_dirs(tree, &devs->saved);
+	devs->user = rights_owner(tree->procs[0].pid);
+}
+
 bool plan_devs_has(const struct plan_devs *devs, uint64_t dev)
 {
 	for (size_t i = 0; i < devs->nr; i++)
@@ -156,13 +162,28 @@ static bool is_replaced(const struct held *h)
 	return !h->nlink && S_ISREG(h->mode) && (h->kind == HELD_EXE || (h->kind == HELD_MAP && !h->shared)) && dir_of(h) != PRIVATE_TMP;
 }
 
-bool plan_stays_at_home(const struct plan_devs *devs, const struct held *h)
+static bool is_in_dirs(const struct plan_devs *devs, const struct data_dirs *dirs, const struct held *h)
 {
 	if (h->link[0] != '/' || !h->dev || S_ISCHR(h->mode) || S_ISBLK(h->mode) || is_replaced(h))
 		return false;
 	if (!strncmp(h->link + 1, DATA_NSCD_CACHE "/", sizeof(DATA_NSCD_CACHE)))
 		return false;
-	return data_dirs_contain(&devs->data, h->link + 1) && !plan_devs_has(devs, h->dev) && !plan_place_of(devs, h);
+	return data_dirs_contain(dirs, h->link + 1) && !plan_devs_has(devs, h->dev) && !plan_place_of(devs, h);
+}
+
+bool plan_stays_at_home(const struct plan_devs *devs, const struct held *h)
+{
+	return is_in_dirs(devs, &devs->data, h);
+}
+
+static bool is_saved(const struct plan_devs *devs, const struct held *h)
+{
+	_cleanup_close_ int at = -1;
+
+	if (!is_in_dirs(devs, &devs->saved, h) || (h->uid != devs->user && !plan_must_travel(h)))
+		return false;
+	at = open(HELD_PATH(h), O_PATH | O_CLOEXEC);
+	return at < 0 || plan_is_on_local_disk(at);
 }
 
 bool plan_is_local_cwd(struct plan_devs *devs, const char *cwd)
@@ -175,14 +196,14 @@ bool plan_is_local_cwd(struct plan_devs *devs, const char *cwd)
 	if (devs->homefs)
 		return st.st_dev == devs->homefs;
 	data_dirs_add_cwd(&devs->data, cwd + 1);
-	return data_dirs_contain(&devs->data, cwd + 1) && is_local(dir);
+	return data_dirs_contain(&devs->data, cwd + 1) && plan_is_on_local_disk(dir);
 }
 
 bool plan_is_private(const struct plan_devs *devs, const struct held *h)
 {
 	int dir = dir_of(h);
 
-	return plan_stays_at_home(devs, h) || (dir >= 0 && h->dev && h->dev == devs->own[dir]);
+	return plan_stays_at_home(devs, h) || (dir >= 0 && h->dev && h->dev == devs->own[dir]) || is_saved(devs, h);
 }
 
 bool plan_awaits_home(const struct plan_devs *devs, const struct tree *tree, struct reasons *reasons)

@@ -175,7 +175,9 @@ static void take_use(const struct look *l, uint64_t dev, uint64_t ino, int fd)
 			continue;
 		if (!shares(o, l->pid, fd))
 			continue;
-		if (belongs(l->tree, l->pid) || (l->pid == l->conf->relay && !strcmp(o->reason, "pipe")))
+		/* cfs-job relays pipes, and opens the job's files to follow them (job_written.h). */
+		if (belongs(l->tree, l->pid) ||
+		    (l->pid == l->conf->relay && (!strcmp(o->reason, "pipe") || !strcmp(o->reason, "shared-file") || !strcmp(o->reason, "fifo"))))
 			return;
 		if (is_line(l, o, fd) || (o->is_relayed && plan_is_relay(l->pid)))
 			return;

@@ -118,8 +118,7 @@ static bool is_ignored(const struct walk *w, const FTSENT *e)
 {
 	return is_listed(&w->restored, e->fts_statp->st_ino) ||
 	       !fnmatch(RESUME_DIR_PREFIX "*", e->fts_name, 0) ||
-	       !fnmatch("slurm-*.out", e->fts_name, 0) ||
-	       !fnmatch(".newer-than-checkpoint-*", e->fts_name, 0) ||
+	       !fnmatch("slurm-*.out", e->fts_name, 0) || !fnmatch("*.newer-*", e->fts_name, 0) ||
 	       (e->fts_statp->st_dev == w->own_dir.st_dev &&
 		e->fts_statp->st_ino == w->own_dir.st_ino);
 }
@@ -150,72 +149,6 @@ void closed_files_warn_later(const struct resume_dir *d, const char *checkpoint)
 			    "changed it, it does so again now: "
 			    "check the result, and use --files for such jobs\n",
 			    e->fts_path);
-		return;
-	}
-}
-
-/* ---- sizes: for each file the size in decimal, the path, which begins with a dot, and NUL ---- */
-
-void closed_files_note_sizes(const struct resume_dir *d)
-{
-	_cleanup_walk_ struct walk w = walk_begin(d, "command");
-	_cleanup_free_ char *sizes = NULL;
-	size_t len;
-	FILE *f = open_memstream(&sizes, &len);
-
-	if (!f)
-		return;
-	for (const FTSENT *e; (e = walk_next(&w));)
-		if (e->fts_statp->st_size)
-			fprintf(f, "%lld%s%c", (long long)e->fts_statp->st_size, e->fts_path, 0);
-	if (!fclose(f))
-		file_replace(d->path, "sizes", sizes, len, 0600);
-}
-
-/* The nearest directory that is left dates a removal. */
-static bool was_removed(const char *path, time_t since)
-{
-	char dir[PATH_MAX];
-	struct stat st;
-
-	snprintf(dir, sizeof(dir), "%s", path);
-	for (char *slash; (slash = strrchr(dir, '/'));) {
-		*slash = 0;
-		if (!stat(dir, &st))
-			return st.st_mtime >= since;
-	}
-	return false;
-}
-
-static bool was_shortened(const struct wire_writer *restored, const char *path, off_t size,
-			  time_t since)
-{
-	struct stat st;
-
-	if (stat(path, &st))
-		return errno == ENOENT && was_removed(path, since);
-	return st.st_size < size && st.st_mtime >= since && !is_listed(restored, st.st_ino);
-}
-
-void closed_files_warn_shortened(const struct resume_dir *d, uint64_t seconds)
-{
-	const time_t since = time(NULL) - (time_t)seconds;
-	_cleanup_inodes_ struct wire_writer restored = list_restored(d);
-	_cleanup_free_ char *sizes = NULL;
-	size_t len = 0;
-
-	file_load(d->path, "sizes", LIST_MAX, &sizes, &len);
-	for (size_t at = 0; at < len; at += strlen(sizes + at) + 1) {
-		char *path;
-		const off_t size = strtoll(sizes + at, &path, 10);
-
-		if (!was_shortened(&restored, path, size, since))
-			continue;
-		print_error(
-			"cfs run: warning: %s was shortened or removed after the checkpoint. If it "
-			"is this job's, it lacks what earlier runs wrote: "
-			"let the batch script prepare it only if SLURM_RESTART_COUNT is unset\n",
-			path);
 		return;
 	}
 }

@@ -90,14 +90,15 @@ void resume_dir_discard_checkpoints(const struct resume_dir *d)
 
 void resume_dir_start_over(struct resume_dir *d)
 {
-	static const char *const files[] = { "finished",    "clean-end", "outputs",
-					     "sizes",	    "stdin",	 "stdout",
-					     "stdout.sent", "stderr",	 "stderr.sent" };
+	static const char *const files[] = { "finished",    "clean-end", "outputs",	 "sizes",
+					     "stdin",	    "stdout",	 "stdout.sent",	 "stderr",
+					     "stderr.sent", "job",	 "slurm_script", "bin",
+					     "made",	    "old" };
 
 	d->was_used = false;
 	resume_dir_discard_checkpoints(d);
 	for (size_t i = 0; i < ARRAY_LEN(files); i++)
-		unlinkat(d->fd, files[i], 0);
+		file_remove_tree(PATH_JOIN(d->path, files[i]));
 }
 
 void resume_dir_remove(struct resume_dir *d)

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "common/file.h"
+#include "migrate/resume/batch.h"
 #include "migrate/resume/identity.h"
 
 #include <errno.h>
@@ -18,15 +20,19 @@
 #include "migrate/resume/script.h"
 #include "wire/codec.h"
 
-static int describe_command(char *const *command, struct wire_writer *w)
+static int describe_command(char **command, struct wire_writer *w)
 {
+	char *const *script = batch_find_script(command);
 	_cleanup_free_ char *cwd = getcwd(NULL, 0);
 
 	if (!cwd)
 		return -errno;
 	wire_put_bytes(w, cwd, strlen(cwd) + 1);
-	for (; *command; command++)
-		wire_put_bytes(w, *command, strlen(*command) + 1);
+	for (; *command; command++) {
+		const char *word = command == script ? basename(*command) : *command;
+
+		wire_put_bytes(w, word, strlen(word) + 1);
+	}
 	return w->err;
 }
 
@@ -58,23 +64,88 @@ static const char *default_parent(void)
 	return fd >= 0 && resume_dir_is_in_cluster(fd) && !access(dir, W_OK) ? dir : ".";
 }
 
+struct resume_owner identity_owner(const char *dir)
+{
+	struct resume_owner owner = { "" };
+	char text[160] = "", *rest;
+
+	text_file_read(PATH_JOIN(dir, "job"), text, sizeof(text));
+	owner.number = strtoull(text, &rest, 10);
+	owner.nr_restarts = strtoull(rest, &rest, 10);
+	owner.submitted = strtoull(rest, &rest, 10);
+	sscanf(rest, "%47s", owner.id);
+	return owner;
+}
+
+int identity_record(const struct resume_dir *d, const struct slurm_job *job)
+{
+	char text[160];
+	const int len = snprintf(text, sizeof(text), "%" PRIu64 " %" PRIu64 " %" PRIu64 " %s\n",
+				 job->number, job->nr_restarts, job->submitted, job->id);
+
+	return file_replace(d->path, "job", text, (size_t)len, 0600);
+}
+
+/* Slurm's numbers begin again, and a requeue gives a job a new time of submission. */
+bool identity_is_other_job(const char *dir, const struct slurm_job *job)
+{
+	const struct resume_owner owner = identity_owner(dir);
+
+	if (!job->number || !owner.number)
+		return job->number ? !job->nr_restarts : owner.number;
+	if (owner.number != job->number)
+		return true;
+	if (!owner.submitted || !job->submitted)
+		return !job->nr_restarts;
+	return job->nr_restarts <= owner.nr_restarts && job->submitted != owner.submitted;
+}
+
+/* The older job's work stays for its user to remove. */
+static bool set_aside(const char *path)
+{
+	char aside[3 * PATH_MAX];
+
+	snprintf(aside, sizeof(aside), "%.*s" RESUME_DIR_PREFIX "old-XXXXXX",
+		 (int)(basename(path) - path), path);
+	if (mkdtemp(aside) && !rename(path, aside))
+		return true;
+	print_error("cfs run: --resume: %s is of an older job with the same id, and cannot be "
+		    "renamed: %s\n",
+		    path, strerror(errno));
+	return false;
+}
+
 static bool open_directory(const struct resume_options *o, const struct slurm_job *job,
 			   const struct wire_writer *command, uint64_t key, struct resume_dir *d)
 {
 	char path[2 * PATH_MAX];
 	const char *rank = strstr(job->part, "rank");
+	/* A task's own directory may be named, as the message about its checkpoint does. */
+	const bool has_parts = o->dir && *job->part && access(PATH_JOIN(o->dir, "command"), F_OK);
 
-	if (o->dir && *job->part)
+	if (has_parts)
 		mkdir(o->dir, 0700);
 	if (o->dir)
-		snprintf(path, sizeof(path), "%s%s%s", o->dir, *job->part ? "/" : "", job->part);
+		snprintf(path, sizeof(path), "%s%s%s", o->dir, has_parts ? "/" : "",
+			 has_parts ? job->part : "");
 	else
 		snprintf(path, sizeof(path), "%s/" RESUME_DIR_PREFIX "%s-%016" PRIx64,
 			 default_parent(), job->id, key);
 	if (!o->dir)
 		d->shared_len = strlen(RESUME_DIR_PREFIX "-") + strlen(job->id);
-	else if (rank)
+	else if (rank && has_parts)
 		d->shared_len = (size_t)(rank - job->part) + strlen("rank");
+	if (!o->dir && !access(PATH_JOIN(path, "command"), F_OK) &&
+	    identity_is_other_job(path, job)) {
+		if (!job->submitted) {
+			print_error("cfs run: --resume: %s may be another job's, and squeue does "
+				    "not tell: remove it, or name it with --resume=DIR\n",
+				    path);
+			return false;
+		}
+		if (!set_aside(path))
+			return false;
+	}
 	return resume_dir_open(d, path, (const char *)command->buf, command->len, job->nr_restarts);
 }
 

@@ -11,4 +11,16 @@
 int identity_claim(const struct resume_options *o, const struct slurm_job *job,
 		   struct resume_dir *ret_dir);
 
+/* The Slurm job whose run last used a directory. All is 0 or empty if none is recorded. */
+struct resume_owner {
+	char id[48];
+	uint64_t number, nr_restarts, submitted;
+};
+
+struct resume_owner identity_owner(const char *dir);
+/* Has DIR last served another Slurm job than JOB? */
+bool identity_is_other_job(const char *dir, const struct slurm_job *job);
+/* Makes JOB the owner. 0 or -errno. */
+int identity_record(const struct resume_dir *d, const struct slurm_job *job);
+
 #endif

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/job/file_report.h"
 #include "migrate/resume/launch.h"
 
 #include <errno.h>
@@ -21,7 +22,7 @@
 #include "migrate/resume/closed_files.h"
 #include "migrate/resume/open_files.h"
 
-enum { INPUT_NOTICE_MS = 3000, SAVE_TRIES = 3, SAVE_AGAIN_US = 500000 };
+enum { INPUT_NOTICE_MS = 3000, SAVE_TRIES = 8, SAVE_AGAIN_US = 500000 };
 
 /* As fork(2). The child gets no signal from our terminal, and dies with us. */
 static pid_t fork_child(void)
@@ -131,7 +132,8 @@ static int become_stub(const struct resume_options *o, const struct resume_dir *
 	return order_job(&conf);
 }
 
-pid_t launch_job(const struct resume_options *o, const struct resume_dir *d, int *ret_started)
+pid_t launch_job(const struct resume_options *o, const struct resume_dir *d, int reports,
+		 int *ret_started)
 {
 	int ends[2];
 	pid_t pid;
@@ -139,6 +141,8 @@ pid_t launch_job(const struct resume_options *o, const struct resume_dir *d, int
 	if (pipe2(ends, O_CLOEXEC | O_NONBLOCK))
 		return -errno;
 	pid = fork_child();
+	if (!pid && dup3(reports, FILE_REPORT_FD, O_CLOEXEC) < 0)
+		_exit(EXIT_LOST);
 	if (!pid)
 		exit(become_stub(o, d, ends[1]));
 	close(ends[1]);
@@ -148,7 +152,7 @@ pid_t launch_job(const struct resume_options *o, const struct resume_dir *d, int
 
 /* ---- saving ---- */
 
-/* A process that starts or ends at that moment can make one attempt fail. */
+/* A process that starts or ends at that moment, or a call of sbatch, can make an attempt fail. */
 static int save(const struct resume_dir *d, const struct save_order *order)
 {
 	const struct msg_goto_req req = { .cpid = order->cpid,
@@ -167,7 +171,8 @@ static int save(const struct resume_dir *d, const struct save_order *order)
 		resume_dir_discard_partial(d);
 		if (order_ask(&conf, &answer) >= 0)
 			return 0;
-		if (answer.error == -ESRCH || !*answer.reason)
+		if (answer.error == -ESRCH || !*answer.reason ||
+		    strstr(answer.reason, FILE_REPORT_REFUSAL))
 			return 1;
 		usleep(SAVE_AGAIN_US);
 	}

@@ -12,9 +12,10 @@
 /*
  * Starts the job, from its checkpoint if it has one. Returns the pid of its stub, or -errno. Once
  * the job runs, the pipe *RET_STARTED gives its cluster pid. Otherwise the child says why, and
- * exits.
+ * exits. REPORTS is the socket of file_watch_open().
  */
-pid_t launch_job(const struct resume_options *o, const struct resume_dir *d, int *ret_started);
+pid_t launch_job(const struct resume_options *o, const struct resume_dir *d, int reports,
+		 int *ret_started);
 
 struct save_order {
 	uint32_t cpid;

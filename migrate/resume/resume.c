@@ -1,4 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/resume/batch.h"
+#include "migrate/resume/file_restore.h"
+#include "migrate/resume/file_save.h"
 #include "migrate/resume/resume.h"
 
 #include <errno.h>
@@ -34,6 +37,7 @@ enum {
 	ASK_AGAIN_MS = 20000,
 	ASK_TRIES = 3,
 	DRAIN_MS = 2000,
+	CLEAN_UP_MS = 20000,
 	REQUEUE_MS = 60000,
 };
 
@@ -41,6 +45,8 @@ struct run {
 	const struct resume_options *options;
 	char *files;
 	struct resume_dir dir;
+	struct file_watch watch;
+	char **script_word; /* of batch_find_script() */
 	struct output outputs[2];
 	int output_results[2]; /* of the last output_copy() */
 	int signals, sentinel;
@@ -56,6 +62,7 @@ struct run {
 	pid_t saver; /* 0: no save is under way */
 	bool is_saved; /* the result of the last one */
 	bool has_progressed, has_failed; /* any of them */
+	bool is_quiet; /* The save that is under way does not tell why it fails. */
 	uint64_t heartbeat_ms;
 
 	struct slurm_job slurm;
@@ -125,14 +132,33 @@ static void reap_children(struct run *r)
 		r->end_signal = SIGTERM;
 }
 
-/* Until the job runs, a restart rewrites the spools. */
+/* Until the job runs, a restart rewrites the spools. Output from changed input stays there. */
 static void copy_output(struct run *r)
 {
-	for (size_t i = 0; r->has_run && i < 2; i++) {
+	for (size_t i = 0; r->has_run && !r->watch.reopened && i < 2; i++) {
 		r->output_results[i] = output_copy(&r->outputs[i], !r->stub);
 		if (r->output_results[i] == -EPIPE)
 			signal_job(r, SIGPIPE);
 	}
+}
+
+static uint64_t script_began_ns(const struct run *r)
+{
+	return r->script_word ? 0 : r->slurm.began_ns;
+}
+
+static void serve_files(struct run *r)
+{
+	struct file_save_conf conf = { false, r->options->scratch_max, r->files, r->script_word,
+				       script_began_ns(r) };
+	char problem[FILE_PROBLEM_MAX] = "";
+
+	if (!file_watch_read(&r->watch, &conf.saves_local))
+		return;
+	file_watch_answer(&r->watch,
+			  r->watch.reopened ? -ESTALE : file_save(&r->watch, &conf, problem));
+	if (*problem && !r->is_quiet)
+		print_error("cfs run: warning: cannot save the job: %s\n", problem);
 }
 
 /* Waits for a tick at most, and does all that cannot wait for a decision. */
@@ -140,6 +166,7 @@ static void step(struct run *r)
 {
 	struct pollfd fds[] = { { r->signals, POLLIN },
 				{ r->started, POLLIN },
+				{ r->watch.sock, POLLIN },
 				{ r->output_results[0] == -EAGAIN ? STDOUT_FILENO : -1, POLLOUT },
 				{ r->output_results[1] == -EAGAIN ? STDERR_FILENO : -1, POLLOUT } };
 	struct signalfd_siginfo info;
@@ -149,6 +176,7 @@ static void step(struct run *r)
 	while (read(r->signals, &info, sizeof(info)) > 0)
 		take_signal(r, (int)info.ssi_signo);
 	reap_children(r);
+	serve_files(r);
 	if (monotonic_ms() >= r->heartbeat_ms) {
 		r->heartbeat_ms = monotonic_ms() + RESUME_HEARTBEAT_MS;
 		if (!resume_dir_heartbeat(&r->dir)) {
@@ -199,6 +227,7 @@ static bool save(struct run *r, bool is_last)
 
 	clock_gettime(CLOCK_REALTIME, &begun);
 	r->is_saved = false;
+	r->is_quiet = order.is_quiet;
 	r->saver = launch_save(&r->dir, &order);
 	while (r->saver > 0)
 		step(r);
@@ -214,8 +243,6 @@ static bool save(struct run *r, bool is_last)
 	r->has_failed = error || !r->is_saved;
 	r->has_progressed |= !r->has_failed;
 	resume_dir_discard_partial(&r->dir);
-	if (!r->has_failed && *r->slurm.id && !r->files)
-		closed_files_note_sizes(&r->dir);
 	r->times.saved_ms = monotonic_ms();
 	if (r->times.saved_ms - began_ms > r->times.longest_ms)
 		r->times.longest_ms = r->times.saved_ms - began_ms;
@@ -282,7 +309,7 @@ static bool requeue(struct run *r)
 			return false;
 		if (starts_over_each_time(r))
 			return false;
-		if (slurm_requeue(&r->slurm))
+		if (slurm_requeue(&now))
 			return true;
 	}
 	return false;
@@ -302,8 +329,6 @@ static void remove_directory(struct run *r, bool has_succeeded)
 	const bool waits = has_succeeded && siblings_count_unfinished(&r->dir, &r->slurm) > 1;
 
 	open_files_check_cuts(&r->dir);
-	if (waits && !r->files)
-		closed_files_note_sizes(&r->dir);
 	if (!waits || fsync(r->outputs[0].spool) || fsync(r->outputs[1].spool) ||
 	    siblings_mark_finished(&r->dir, &r->slurm))
 		resume_dir_remove(&r->dir);
@@ -337,7 +362,37 @@ static void kill_job(struct run *r)
 	signal_job(r, SIGKILL);
 	while (r->stub)
 		step(r);
-	drain_output(r);
+	if (!r->watch.reopened)
+		drain_output(r);
+}
+
+/* Few scripts look at the status, and their later lines would take a half result for whole. */
+static int refuse_to_continue(const struct run *r)
+{
+	tell_of_checkpoint(r);
+	if (r->slurm.script)
+		kill(r->slurm.script, SIGKILL);
+	return EXIT_LOST;
+}
+
+static int stop_for_changed_file(struct run *r)
+{
+	kill_job(r);
+	file_restore_explain_change(r->watch.reopened->path);
+	return refuse_to_continue(r);
+}
+
+/* A whole batch script gets the signal that Slurm would send it, so that its traps run. */
+static void cancel_job(struct run *r)
+{
+	const uint64_t until_ms = monotonic_ms() + CLEAN_UP_MS;
+
+	resume_dir_discard_checkpoints(&r->dir);
+	if (r->script_word && r->stub)
+		killpg(r->stub, SIGTERM);
+	while (r->script_word && r->stub && monotonic_ms() < until_ms)
+		step(r);
+	kill_job(r);
 }
 
 /* Ends this run, so that a later one continues the job. */
@@ -363,7 +418,7 @@ static int suspend(struct run *r)
 static int obey_signal(struct run *r)
 {
 	if (!r->options->dir && slurm_ask(&r->slurm).phase == SLURM_CANCELLED) {
-		kill_job(r);
+		cancel_job(r);
 		remove_directory(r, false);
 		return 128 + r->end_signal;
 	}
@@ -375,12 +430,14 @@ static int obey_signal(struct run *r)
 	}
 	if (r->has_run && r->stub && save(r, true))
 		return suspend(r);
+	if (r->watch.reopened)
+		return stop_for_changed_file(r);
 	return r->stub || !WIFEXITED(r->status) ? suspend(r) : finish(r);
 }
 
 static int supervise(struct run *r)
 {
-	for (step(r); r->stub && !r->end_signal; step(r)) {
+	for (step(r); r->stub && !r->end_signal && !r->watch.reopened; step(r)) {
 		if (!r->has_run)
 			continue;
 		if (is_near_limit(r)) {
@@ -393,6 +450,8 @@ static int supervise(struct run *r)
 	}
 	if (!r->end_signal && was_cgroup_signalled(r))
 		step(r);
+	if (r->watch.reopened)
+		return stop_for_changed_file(r);
 	return r->end_signal ? obey_signal(r) : finish(r);
 }
 
@@ -438,18 +497,38 @@ static void warn_of_rerun(struct run *r)
 	if (may_get_output_twice(r))
 		print_error("cfs run: warning: a pipe gets the output of earlier runs again, so a "
 			    "reader that appends has it twice: redirect to a file with >\n");
-	ask_slurm(r);
-	/* squeue rounds to seconds. */
-	if (r->state.phase && r->state.used_s != UINT64_MAX && !r->files)
-		closed_files_warn_shortened(&r->dir, r->state.used_s + 2);
+}
+
+/* False after saying why the job must not continue. */
+static bool restore_files(struct run *r)
+{
+	const char *checkpoint = resume_dir_checkpoint(&r->dir);
+	const bool is_other_job = identity_is_other_job(r->dir.path, &r->slurm);
+	const struct file_restore_conf conf = {
+		.ended_cleanly = !faccessat(r->dir.fd, "clean-end", F_OK, 0),
+		.checks_closed = !r->options->accepts_changes && (is_other_job || !r->script_word),
+		.is_other_job = is_other_job,
+		.script_began_ns = script_began_ns(r),
+	};
+
+	if (checkpoint && conf.checks_closed && r->script_word &&
+	    !batch_is_same(&r->dir, *r->script_word)) {
+		print_error("cfs run: the job is stopped, because its checkpoint is of another "
+			    "batch script: submit %s/slurm_script again\n",
+			    r->dir.path);
+		return false;
+	}
+	return !checkpoint || file_restore(&r->watch, checkpoint, &conf);
 }
 
 /* A command that has finished in an earlier run only delivers its output. */
-static int start(struct run *r)
+static int start(struct run *r, int reports)
 {
 	const bool has_finished = siblings_take_finished(&r->dir, &r->slurm);
-	int error = open_outputs(r);
+	int error = identity_record(&r->dir, &r->slurm) ?: open_outputs(r);
 
+	if (!error && r->script_word)
+		error = batch_prepare(&r->dir, r->script_word);
 	r->signals = open_signals();
 	if (error || r->signals < 0)
 		return error ?: -errno;
@@ -469,16 +548,24 @@ static int start(struct run *r)
 	if (*r->slurm.id)
 		warn_of_rerun(r);
 	r->has_run = has_finished;
-	r->stub = has_finished ? 0 : launch_job(r->options, &r->dir, &r->started);
+	r->stub = has_finished ? 0 : launch_job(r->options, &r->dir, reports, &r->started);
 	return r->stub < 0 ? r->stub : 0;
 }
 
 int resume_run(const struct resume_options *options)
 {
 	_cleanup_free_ char *files = options->files ? realpath(options->files, NULL) : NULL;
-	struct run r = { options, files, .started = -1 };
-	int result;
+	struct run r = { options, files, .script_word = batch_find_script(options->command),
+			 .started = -1 };
+	int reports, result;
 
+	/* The enclosing job's checkpoints cover this command. */
+	if (batch_enclosing_dir()) {
+		execvp(*options->command, options->command);
+		result = errno;
+		print_error("cfs run: %s: %s\n", *options->command, strerror(result));
+		return result == ENOENT ? 127 : 126;
+	}
 	if (options->files && !files) {
 		print_error("cfs run: --files %s: %s\n", options->files, strerror(errno));
 		return EXIT_LOST;
@@ -496,12 +583,18 @@ int resume_run(const struct resume_options *options)
 			resume_dir_remove(&r.dir);
 		return EXIT_LOST;
 	}
-	result = start(&r);
+	reports = file_watch_open(&r.watch, &r.dir);
+	if (reports >= 0 && !restore_files(&r))
+		return refuse_to_continue(&r);
+	result = reports < 0 ? reports : start(&r, reports);
+	cleanup_close_p(&reports);
 	if (result < 0) {
 		print_error("cfs run: --resume: %s: %s\n", r.dir.path, strerror(-result));
 		return EXIT_LOST;
 	}
 	result = supervise(&r);
+	if (resume_dir_checkpoint(&r.dir))
+		file_watch_flush(&r.watch, false);
 	script_release(&r.script);
 	return result;
 }

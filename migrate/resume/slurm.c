@@ -1,4 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "common/nsec.h"
+#include "common/text_file.h"
+#include "migrate/files/private.h"
 #include "migrate/resume/slurm.h"
 
 #include <fcntl.h>
@@ -19,10 +22,23 @@
 
 static const char squeue_format[] =
 	"--Format=State:|,TimeLeft:|,Requeue:|,BatchFlag:|,RestartCnt:|,PreemptTime:|,Reason:|,"
-	"TimeUsed:|";
+	"TimeUsed:|,JobID:|,JobArrayID:|,SubmitTime:|";
 
-enum { STATE, TIME_LEFT, REQUEUE, BATCH, RESTARTS, PREEMPTED, REASON, TIME_USED, NR_FIELDS };
-enum { ASK_S = 5, REQUEUE_S = 60 };
+enum {
+	STATE,
+	TIME_LEFT,
+	REQUEUE,
+	BATCH,
+	RESTARTS,
+	PREEMPTED,
+	REASON,
+	TIME_USED,
+	NUMBER,
+	ID,
+	SUBMITTED,
+	NR_FIELDS
+};
+enum { ASK_S = 5, FIRST_ASK_TRIES = 3, REQUEUE_S = 60 };
 
 static bool parse_number(const char *text, uint64_t *ret_number)
 {
@@ -41,25 +57,66 @@ static pid_t find_script(void)
 	return 0;
 }
 
+/* The title of a task's parent is "slurmstepd: [12.0]", and that of a script's "[12.batch]". */
+static bool is_batch_script(void)
+{
+	char title[128] = "";
+	uint64_t task;
+
+	if (parse_number(getenv("SLURM_TASK_PID"), &task))
+		text_file_read(PROC_PATH("%d/cmdline", tree_parent((pid_t)task)), title,
+			       sizeof(title));
+	return strstr(title, ".batch]");
+}
+
+static void identify_by_variables(struct slurm_job *job)
+{
+	uint64_t array, index;
+
+	if (parse_number(getenv("SLURM_ARRAY_JOB_ID"), &array) &&
+	    parse_number(getenv("SLURM_ARRAY_TASK_ID"), &index))
+		snprintf(job->id, sizeof(job->id), "%" PRIu64 "_%" PRIu64, array, index);
+	parse_number(getenv("SLURM_RESTART_COUNT"), &job->nr_restarts);
+}
+
+static bool identify_by_squeue(struct slurm_job *job)
+{
+	const uint64_t asked_ns = nsec_now();
+	const struct slurm_state state = slurm_ask(job);
+
+	/* A job that is being requeued already shows the count of its next run. */
+	if (state.phase != SLURM_RUNNING)
+		return false;
+	memcpy(job->id, state.id, sizeof(job->id));
+	job->nr_restarts = state.nr_restarts;
+	job->submitted = state.submitted;
+	/* squeue rounds to seconds. */
+	job->began_ns = state.used_s == UINT64_MAX ? 0 :
+						     asked_ns - (state.used_s + 1) * NSEC_PER_SEC;
+	return true;
+}
+
 struct slurm_job slurm_find_job(void)
 {
 	struct slurm_job job = { 0 };
-	uint64_t id, array, index;
 	size_t len = 0;
 
-	if (!parse_number(getenv("SLURM_JOB_ID"), &id))
+	if (!parse_number(getenv("SLURM_JOB_ID"), &job.number))
 		return job;
-	snprintf(job.id, sizeof(job.id), "%" PRIu64, id);
-	/* One task has the id of the array, which as an argument means all tasks. */
-	if (parse_number(getenv("SLURM_ARRAY_JOB_ID"), &array) &&
-	    parse_number(getenv("SLURM_ARRAY_TASK_ID"), &index)) {
-		snprintf(job.id, sizeof(job.id), "%" PRIu64 "_%" PRIu64, array, index);
-		len = (size_t)snprintf(job.part, sizeof(job.part), "task%" PRIu64, index);
+	snprintf(job.id, sizeof(job.id), "%" PRIu64, job.number);
+	job.nr_restarts = UINT64_MAX;
+	for (int i = 0; i < FIRST_ASK_TRIES && !identify_by_squeue(&job); i++)
+		sleep(1);
+	if (job.nr_restarts == UINT64_MAX) {
+		job.nr_restarts = 0;
+		identify_by_variables(&job);
 	}
-	if (parse_number(getenv("SLURM_STEP_NUM_TASKS"), &job.nr_tasks) && job.nr_tasks > 1 &&
-	    parse_number(getenv("SLURM_PROCID"), &job.rank))
+	if (strchr(job.id, '_'))
+		len = (size_t)snprintf(job.part, sizeof(job.part), "task%s",
+				       strchr(job.id, '_') + 1);
+	if (!is_batch_script() && parse_number(getenv("SLURM_STEP_NUM_TASKS"), &job.nr_tasks) &&
+	    job.nr_tasks > 1 && parse_number(getenv("SLURM_PROCID"), &job.rank))
 		snprintf(job.part + len, sizeof(job.part) - len, "rank%" PRIu64, job.rank);
-	parse_number(getenv("SLURM_RESTART_COUNT"), &job.nr_restarts);
 	job.script = find_script();
 	return job;
 }
@@ -89,6 +146,7 @@ static bool run(const char *const *args, int output, unsigned limit_s)
 		sigprocmask(SIG_UNBLOCK, &alarm_only, NULL);
 		alarm(limit_s);
 		forget_squeue_settings();
+		setenv("SLURM_TIME_FORMAT", "%s", true);
 		dup2(open("/dev/null", O_WRONLY | O_CLOEXEC), STDERR_FILENO);
 		dup2(output, STDOUT_FILENO);
 		execvp(args[0], (char **)(uintptr_t)args);
@@ -130,44 +188,71 @@ static enum slurm_phase phase_of(char *const fields[NR_FIELDS], bool has_restart
 struct slurm_state slurm_parse(char *line, uint64_t nr_restarts)
 {
 	char *fields[NR_FIELDS];
-	uint64_t count;
+	struct slurm_state state = { SLURM_UNKNOWN };
 
 	for (size_t i = 0; i < NR_FIELDS; i++)
 		fields[i] = strsep(&line, "|");
-	if (!line || !parse_number(fields[RESTARTS], &count))
-		return (struct slurm_state){ SLURM_UNKNOWN };
-	return (struct slurm_state){ phase_of(fields, count > nr_restarts),
-				     *fields[REQUEUE] != '0' && *fields[BATCH] != '0',
-				     parse_duration(fields[TIME_LEFT]),
-				     parse_duration(fields[TIME_USED]) };
+	if (!fields[NUMBER] || !parse_number(fields[RESTARTS], &state.nr_restarts))
+		return state;
+	state.phase = phase_of(fields, state.nr_restarts > nr_restarts);
+	state.can_requeue = *fields[REQUEUE] != '0' && *fields[BATCH] != '0';
+	state.left_s = parse_duration(fields[TIME_LEFT]);
+	state.used_s = parse_duration(fields[TIME_USED]);
+	parse_number(fields[NUMBER], &state.number);
+	parse_number(fields[SUBMITTED], &state.submitted);
+	snprintf(state.id, sizeof(state.id), "%s", fields[ID] ?: "");
+	return state;
 }
 
-static bool read_answer(const char *const *args, char *ret_text, size_t size)
+/* To be freed. NULL: the command has failed. */
+static char *read_answer(const char *const *args)
 {
 	_cleanup_close_ int output = memfd_create(args[0], MFD_CLOEXEC);
+	char *text = NULL;
 
-	memset(ret_text, 0, size);
-	return output >= 0 && run(args, output, ASK_S) && pread(output, ret_text, size - 1, 0) >= 0;
+	if (output >= 0 && run(args, output, ASK_S))
+		private_load(output, &text);
+	return text;
 }
 
-static bool ask_squeue(const struct slurm_job *job, const char *format, char *ret_line, size_t size)
+static char *ask_squeue(const struct slurm_job *job, const char *format)
 {
-	const char *const args[] = { "squeue", "--noheader", "--states=all", format, "--jobs",
-				     job->id,  NULL };
+	char number[24];
+	const char *const args[] = { "squeue", "--noheader", "--states=all",
+				     format,   "--jobs",     job->submitted ? job->id : number,
+				     NULL };
 
-	return *job->id && read_answer(args, ret_line, size);
+	snprintf(number, sizeof(number), "%" PRIu64, job->number);
+	return *job->id ? read_answer(args) : NULL;
 }
 
+/* One task has the number of its array, which as an argument means all tasks. */
 struct slurm_state slurm_ask(const struct slurm_job *job)
 {
-	char line[256];
+	_cleanup_free_ char *lines = ask_squeue(job, squeue_format);
 
-	if (!ask_squeue(job, squeue_format, line, sizeof(line)))
-		return (struct slurm_state){ SLURM_UNKNOWN };
-	return slurm_parse(line, job->nr_restarts);
+	for (char *rest = lines; rest;) {
+		struct slurm_state state = slurm_parse(strsep(&rest, "\n"), job->nr_restarts);
+
+		if (!state.phase || (state.number && state.number != job->number))
+			continue;
+		if (!strchr(state.id, '_'))
+			snprintf(state.id, sizeof(state.id), "%" PRIu64, job->number);
+		/* With an inherited count, a requeue would look like scancel. */
+		if (state.phase == SLURM_CANCELLED && !job->submitted && job->nr_restarts)
+			state.phase = SLURM_ENDING;
+		return state;
+	}
+	return (struct slurm_state){ SLURM_UNKNOWN };
 }
 
-bool slurm_requeue(const struct slurm_job *job)
+char *slurm_list_jobs(void)
+{
+	/* The heading puts a newline before the first id. */
+	return read_answer((const char *[]){ "squeue", "--all", "--array", "--format=%i", NULL });
+}
+
+bool slurm_requeue(const struct slurm_state *job)
 {
 	return run((const char *[]){ "scontrol", "requeue", job->id, NULL }, STDERR_FILENO,
 		   REQUEUE_S);
@@ -175,14 +260,14 @@ bool slurm_requeue(const struct slurm_job *job)
 
 bool slurm_appends(void)
 {
-	static char config[64 << 10];
+	_cleanup_free_ char *config = NULL;
 	const char *mode = getenv("SLURM_OPEN_MODE"), *line;
 	char value;
 
 	if (mode)
 		return *mode == 'a';
-	if (!read_answer((const char *[]){ "scontrol", "show", "config", NULL }, config,
-			 sizeof(config)))
+	config = read_answer((const char *[]){ "scontrol", "show", "config", NULL });
+	if (!config)
 		return true;
 	line = strstr(config, "JobFileAppend");
 	return line && sscanf(line, "JobFileAppend = %c", &value) == 1 && strchr("1yY", value);
@@ -209,15 +294,14 @@ bool slurm_name_matches(const char *pattern, const char *path)
 /* squeue gives the wrong default name for the tasks of an array. */
 bool slurm_is_output(const struct slurm_job *job, const char *path)
 {
-	static char patterns[2 * PATH_MAX]; /* A process belongs to one job. */
-	char line[sizeof(patterns)], *rest = line;
+	static char *patterns; /* A process belongs to one job. */
+	char line[2 * PATH_MAX], *rest = line;
 
 	if (slurm_name_matches("slurm-%j.out", path))
 		return true;
-	if (!*patterns &&
-	    !ask_squeue(job, "--Format=StdOut:|,StdErr:|", patterns, sizeof(patterns)))
-		*patterns = '|';
-	memcpy(line, patterns, sizeof(line));
+	if (!patterns)
+		patterns = ask_squeue(job, "--Format=StdOut:|,StdErr:|") ?: strdup("");
+	snprintf(line, sizeof(line), "%s", patterns ?: "");
 	while (rest)
 		if (slurm_name_matches(strsep(&rest, "|"), path))
 			return true;

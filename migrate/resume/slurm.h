@@ -8,7 +8,10 @@
 #include <sys/types.h>
 
 struct slurm_job {
+	uint64_t number; /* SLURM_JOB_ID, which Slurm sets for every job */
 	char id[48]; /* "12", or "12_3" in an array; "": there is none */
+	uint64_t submitted; /* tells jobs with one number apart; 0: squeue has not answered */
+	uint64_t began_ns; /* this run, by this node's clock; 0: not known */
 	char part[64]; /* tells apart the tasks of an array or a step; "": there is only one */
 	uint64_t nr_tasks, rank; /* of the step, under srun; else 0 */
 	uint64_t nr_restarts;
@@ -27,14 +30,19 @@ struct slurm_state {
 	bool can_requeue;
 	uint64_t left_s; /* UINT64_MAX: no limit */
 	uint64_t used_s; /* by this run; UINT64_MAX: unknown */
+	char id[48];
+	uint64_t number, nr_restarts, submitted;
 };
 
+/* A submitter passes its variables on, so they count only if squeue does not answer. */
 struct slurm_job slurm_find_job(void);
 /* Waits a few seconds at most. */
 struct slurm_state slurm_ask(const struct slurm_job *job);
 /* Parses squeue's answer to that question, and changes LINE. Pure. */
 struct slurm_state slurm_parse(char *line, uint64_t nr_restarts);
-bool slurm_requeue(const struct slurm_job *job);
+bool slurm_requeue(const struct slurm_state *job);
+/* The ids of all jobs that wait or run, each between newlines, to be freed. NULL: no answer. */
+char *slurm_list_jobs(void);
 /* Does Slurm keep the job's output files from run to run? */
 bool slurm_appends(void);
 /* Has PATH the name of the job's --output or --error? */

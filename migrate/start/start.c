@@ -182,7 +182,7 @@ void start_job(struct service *svc, const struct start_params *params)
 		return;
 	}
 	*s = (struct start){ svc, *params };
-	r = guest_spawn(svc, params->id, svc->conf.node_id, 0, &g);
+	r = guest_spawn(svc, params->id, svc->conf.node_id, 0, caller.pid, &g);
 	if (r) {
 		fail_to_start(s, r);
 		return;

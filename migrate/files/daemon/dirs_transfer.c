@@ -4,6 +4,7 @@
 #include "migrate/files/daemon/epoll_files.h"
 #include "migrate/files/daemon/guest_home.h"
 #include "migrate/move/source_state.h"
+#include "migrate/move/supervisor.h"
 #include "migrate/move/written.h"
 
 /* A batch job shares /tmp with its user's other jobs, so new files there need not be its own. */
@@ -28,6 +29,12 @@ static void pack_files(struct source *s, struct reasons *reasons)
 	source_private_pack(s, reasons);
 }
 
+static int dump_options(struct source *s, struct criu_options *o)
+{
+	o->has_large_ghosts = s->saves_local;
+	return 0;
+}
+
 const struct transfer dirs_transfer = {
 	.skips = SKIP_VMS,
 	.handlers = target_dirs_handlers,
@@ -36,7 +43,9 @@ const struct transfer dirs_transfer = {
 	.source_stage = { [SOURCE_STAGE_CHECK] = source_dirs_check,
 			  [SOURCE_STAGE_PREPARE] = source_dirs_prepare,
 			  [SOURCE_STAGE_PAUSE] = source_dirs_await_commit,
-			  [SOURCE_STAGE_STOPPED] = stopped },
+			  [SOURCE_STAGE_STOPPED] = stopped,
+			  [SOURCE_STAGE_DUMPED] = supervisor_save_files },
+	.dump_options = dump_options,
 	.check_files = check_files,
 	.pack_files = pack_files,
 	.stays = source_dirs_thaw,

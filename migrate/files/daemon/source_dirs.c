@@ -8,7 +8,9 @@
 #include "common/cleanup.h"
 #include "migrate/files/homefs/homefs.h"
 #include "migrate/files/daemon/dirs.h"
+#include "migrate/job/file_report.h"
 #include "migrate/move/source_state.h"
+#include "migrate/move/supervisor.h"
 
 #define MOUNT_TIMEOUT_MS 60000 /* The target may wait for the home node. */
 #define COMMIT_WAIT_NS UINT64_C(5000000000)
@@ -78,6 +80,18 @@ static void got_layers(void *ctx, int status, const struct job_packet *rep, int 
 	source_stage_release(s);
 }
 
+/* A job that was restarted with overlays keeps them. */
+static void supervisor_answered(void *ctx, int status, const struct job_packet *rep, int fd)
+{
+	struct source *s = ctx;
+
+	(void)rep, (void)fd;
+	s->is_supervised = !status;
+	s->saves_local = !status && s->svc->config->level >= FILE_REPORT_LOCAL_LEVEL &&
+			 !homefs_has(source_dirs_of(s)->own_layers, PRIVATE_BASE);
+	source_stage_release(s);
+}
+
 void source_dirs_check(struct source *s)
 {
 	struct state *st = source_state_new(s, TRANSFER_dirs, sizeof(*st));
@@ -93,6 +107,10 @@ void source_dirs_check(struct source *s)
 	s->as_copies = !transfer_is_at_target(s, TRANSFER_dirs);
 	if (s->whole)
 		st->dirs.own_layers = fcntl(g->layers, F_DUPFD_CLOEXEC, 0);
+	if (s->whole && s->p.kind == SOURCE_CHECKPOINT) {
+		source_stage_hold(s);
+		supervisor_ask_is_own(s, supervisor_answered);
+	}
 	if (!g || !g->job.moves)
 		return;
 	if (s->whole && st->dirs.own_layers < 0)

@@ -321,6 +321,8 @@ static int choose_all(struct choice *c, struct source *s, struct reasons *reason
 	/* It may have begun a program that made it root since its user asked, and its children would have root's rights at home. */
 	if (!r && !has_layers && s->p.uid && s->p.uid != c->user.uid)
 		r = -EPERM;
+	if (s->saves_local)
+		return r;
 	if (!r && has_layers)
 		r = private_read_layers(dirs->own_layers, &c->layers);
 	r = r ? r : keep_own(c, &c->layers);
@@ -461,7 +463,7 @@ static int check_data_dirs(struct choice *c)
 }
 
 /* The first plan did not know that the files travel as copies, to which more is an obstacle. */
-static int plan_as_copies(struct source *s, struct reasons *reasons)
+static int plan_as_copies(struct source *s, const struct plan_devs *devs, struct reasons *reasons)
 {
 	struct plan_logs logs = { .nr = 0 };
 	struct plan_conf conf = s->conf;
@@ -470,7 +472,7 @@ static int plan_as_copies(struct source *s, struct reasons *reasons)
 	int r;
 
 	conf.as_copies = true;
-	conf.devs = NULL;
+	conf.devs = devs;
 	conf.pipes = pipes;
 	conf.logs = &logs;
 	r = plan_check(&conf, &s->tree, &found);
@@ -516,7 +518,7 @@ void source_private_check(struct source *s, struct reasons *reasons)
 	if (!r && !s->as_copies)
 		r = check_data_dirs(&c);
 	else if (!r && !c.devs.has_moved)
-		r = plan_as_copies(s, reasons);
+		r = plan_as_copies(s, &c.devs, reasons);
 	if (!r && s->as_copies && s->p.kind == SOURCE_MOVE) {
 		char text[DIRS_WARNING_MAX];
 

@@ -9,9 +9,12 @@
 
 #include "common/cleanup.h"
 #include "common/escape.h"
+#include "common/text_file.h"
 #include "migrate/files/daemon/guest_home.h"
 #include "migrate/files/homefs/homefs.h"
 #include "migrate/files/daemon/dirs.h"
+#include "migrate/job/file_report.h"
+#include "migrate/move/supervisor.h"
 #include "migrate/move/target_state.h"
 #include "migrate/plan/plan.h"
 
@@ -215,12 +218,20 @@ static int keep_wanted(int images, int layers)
 	return len < 0 ? (int)len : homefs_store(layers, HOMEFS_WANTED, wanted, (size_t)len);
 }
 
+/* The job's supervisor has put them into this node's own directories. */
+static bool has_files_in_place(const struct target *t)
+{
+	return !access(PATH_JOIN(t->images_path, FILE_REPORT_LOCAL), F_OK);
+}
+
 int target_dirs_unpack(struct target *t, int images, int layers)
 {
 	_cleanup_close_ int archive = openat(images, PRIVATE_ARCHIVE, O_RDONLY | O_CLOEXEC);
 	_cleanup_base_ struct private_base base = { .fd = -1 };
 	int r = archive < 0 ? -errno : private_base_open(images, &base);
 
+	if (has_files_in_place(t))
+		return r;
 	if (!r && mode_of(t) != DIRS_AT_HOME)
 		r = private_base_write(layers, &base.origin, base.files);
 	if (!r && mode_of(t) == DIRS_FROM_HOME)
@@ -244,8 +255,12 @@ void target_dirs_mount_overlay(struct target *t)
 
 	if (mode_of(t) != DIRS_AS_COPIES)
 		return;
-	view = guest_view_home(t->guest);
 	target_stage_hold(t);
+	if (has_files_in_place(t)) {
+		guest_ask(t->guest, JOB_DIRS, NULL, -1, overlay_mounted, t);
+		return;
+	}
+	view = guest_view_home(t->guest);
 	if (view < 0)
 		overlay_mounted(t, view, NULL, -1);
 	else
@@ -254,10 +269,22 @@ void target_dirs_mount_overlay(struct target *t)
 
 /* ---- the job runs ---- */
 
+static void watch_begun(void *t, int status, const struct job_packet *rep, int fd)
+{
+	(void)status, (void)rep, (void)fd;
+	target_stage_release(t);
+}
+
 void target_dirs_resume(struct target *t)
 {
 	if (t->guest->layers >= 0)
 		unlinkat(t->guest->layers, HOMEFS_RESTORING, 0);
+	if (!t->guest->caller.pid)
+		return;
+	supervisor_watch(t->guest);
+	/* cfs-job answers in order, so any answer shows that it watches. */
+	target_stage_hold(t);
+	guest_ask(t->guest, JOB_PAIR_GET, NULL, -1, watch_begun, t);
 }
 
 /* What did not go home is tried again at the job's end. */

@@ -58,7 +58,7 @@ static void begin(struct fixture *f)
 	uv_loop_init(&f->loop);
 	uv_timer_init(&f->loop, &f->limit);
 	uv_timer_start(&f->limit, too_long, 120000, 0);
-	if (jobctl_spawn(program, f->sock, JOBCTL_STARTED, CPID_BITS_ALL, &f->pid) == -EPERM)
+	if (jobctl_spawn(program, f->sock, JOBCTL_STARTED, CPID_BITS_ALL, -1, &f->pid) == -EPERM)
 		cr_skip_test("may not make namespaces");
 	cr_assert_eq(jobctl_connect(&f->loop, f->sock, f->pid, went_down, f, &f->jc), 0);
 }

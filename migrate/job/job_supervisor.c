@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* cfs-job's link to the supervisor of a job that resumes (file_report.h). */
+#include <errno.h>
+#include <poll.h>
+#include <sys/socket.h>
+
+#include "migrate/files/private.h"
+#include "migrate/job/file_report.h"
+#include "migrate/job/jobd.h"
+
+int supervisor_attach(struct jobd *j, int *fd)
+{
+	struct job_written *w = &j->pair.written;
+
+	if (*fd < 0 || j->supervisor >= 0)
+		return -EBADF;
+	j->supervisor = TAKE_FD(*fd);
+	w->reports = &j->reports;
+	w->keeps_no_list = j->in.args.keeps_no_list;
+	return 0;
+}
+
+void supervisor_ask(struct jobd *j, int fd)
+{
+	_cleanup_free_ char *question = NULL;
+	const ssize_t len = j->supervisor < 0 ? -ENOTCONN : private_load(fd, &question);
+
+	if (len < 0) {
+		reply_status(j, &j->in, (int)len);
+		return;
+	}
+	job_written_drain(&j->pair.written);
+	wire_put_bytes(&j->reports, question, (size_t)len);
+	j->question_seq = j->in.seq;
+	j->nr_questions++;
+	j->awaits_answer = true;
+}
+
+short supervisor_events(const struct jobd *j)
+{
+	return j->reports.len ? POLLIN | POLLOUT : POLLIN;
+}
+
+static void pass_answer(struct jobd *j, int status)
+{
+	if (!j->awaits_answer)
+		return;
+	j->awaits_answer = false;
+	reply_begin(j);
+	j->out.op = JOB_ASK_SUPERVISOR;
+	j->out.seq = j->question_seq;
+	reply_fd(j, &j->out, status, -1);
+}
+
+void supervisor_serve(struct jobd *j)
+{
+	struct wire_writer *queue = &j->reports;
+	uint8_t answer;
+	ssize_t len;
+
+	if (j->supervisor < 0)
+		return;
+	/* The supervisor must have the last reports before the exit status. */
+	if (j->exited)
+		job_written_update(&j->pair.written);
+	len = queue->len ? send(j->supervisor, queue->buf, queue->len, MSG_DONTWAIT) : 0;
+	if (len > 0)
+		memmove(queue->buf, queue->buf + len, queue->len -= (size_t)len);
+	len = queue->err ? 0 : recv(j->supervisor, &answer, 1, MSG_DONTWAIT);
+	/* An earlier answer is for a cfs-migrated that has died. */
+	if (len > 0 && !--j->nr_questions)
+		pass_answer(j, -answer);
+	if (len > 0 || (len < 0 && errno == EAGAIN))
+		return;
+	close(TAKE_FD(j->supervisor));
+	job_written_release(&j->pair.written);
+	pass_answer(j, -ENOTCONN);
+}

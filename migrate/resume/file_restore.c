@@ -1,0 +1,464 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/resume/file_restore.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "common/cleanup.h"
+#include "common/escape.h"
+#include "common/file.h"
+#include "common/nsec.h"
+#include "common/text_file.h"
+#include "migrate/dump/replace.h"
+
+/* Results that are no failure of a call. */
+enum { CHANGED = -EILSEQ, TAKEN = -ETXTBSY, NO_COPY = -ENODATA };
+
+struct restoring {
+	struct file_watch *watch;
+	const struct file_restore_conf *conf;
+	const char *checkpoint;
+	struct file_table saved, journal;
+	struct wire_writer substitutes;
+	bool is_trial; /* It only looks for a reason to stop. */
+	const char *path; /* at hand */
+	const char *first_kept, *first_outdated;
+	unsigned nr_kept;
+	char kept_dir[PATH_MAX + 32];
+};
+
+/* ---- comparing ---- */
+
+enum difference { SAME, GROWN, OTHER };
+
+static enum difference compare(const struct job_file *f, const struct wire_pfile *now)
+{
+	const struct wire_pfile *old = &f->saved;
+	_cleanup_close_ int file = -1;
+	uint64_t sum;
+
+	if ((old->mode ^ now->mode) & S_IFMT)
+		return OTHER;
+	if (!S_ISREG(now->mode))
+		return !S_ISLNK(now->mode) || !strcmp(old->link, now->link) ? SAME : OTHER;
+	if (now->size == old->size && now->mtime == old->mtime &&
+	    !(f->flags & REPORT_HELD_WRITABLE) &&
+	    (!(f->flags & FILE_HAS_SUM) || (now->ino == old->ino && now->ctime == old->ctime)))
+		return SAME;
+	if (!(f->flags & FILE_HAS_SUM))
+		return now->ino == old->ino && now->size > old->size ? GROWN : OTHER;
+	file = now->size < old->size ?
+		       -1 :
+		       open(f->path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+	if (file < 0 || job_file_copy(file, old->size, -1, 0, &sum) || sum != old->sum)
+		return OTHER;
+	return now->size == old->size ? SAME : GROWN;
+}
+
+static bool is_from_script(const struct restoring *s, const struct wire_pfile *now)
+{
+	return s->conf->script_began_ns && now->ctime >= s->conf->script_began_ns;
+}
+
+/* The journal's row for NOW, if an earlier run on this node has made that very file. */
+static const struct job_file *made_earlier(const struct restoring *s, const struct wire_pfile *now)
+{
+	const struct job_file *f = file_table_find(&s->journal, now->path);
+
+	return f && f->saved.ino == now->ino && f->saved.btime == now->btime ? f : NULL;
+}
+
+/* ---- putting back ---- */
+
+static void make_parents(const char *path)
+{
+	char dir[PATH_MAX];
+
+	snprintf(dir, sizeof(dir), "%s", path);
+	for (char *slash = dir; (slash = strchr(slash + 1, '/')); *slash = '/') {
+		*slash = 0;
+		mkdir(dir, 0777);
+	}
+}
+
+/* Copies a file that is about to be replaced or removed. */
+static int keep(struct restoring *s, const struct wire_pfile *now)
+{
+	_cleanup_close_ int file = -1, copy = -1;
+	const char *path;
+
+	if (!S_ISREG(now->mode) || !now->size)
+		return 0;
+	if (!s->nr_kept++) {
+		s->first_kept = now->path;
+		snprintf(s->kept_dir, sizeof(s->kept_dir), "%s.newer-XXXXXX", s->watch->dir->path);
+		if (!mkdtemp(s->kept_dir))
+			return -errno;
+	}
+	path = PATH_JOIN(s->kept_dir, now->path + 1);
+	make_parents(path);
+	file = open(now->path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+	return file < 0 ? -errno :
+			  replace_keep(file, 0,
+				       (struct kept_copy){ AT_FDCWD, path,
+							   PATH_JOIN(s->kept_dir, ".partial") },
+				       &copy);
+}
+
+static int set_attributes(const char *path, const struct wire_pfile *v)
+{
+	const struct timespec times[] = { { .tv_nsec = UTIME_OMIT }, nsec_to_timespec(v->mtime) };
+
+	if (lchown(path, v->uid, v->gid) && errno != EPERM)
+		return -errno;
+	if (!S_ISLNK(v->mode) && chmod(path, v->mode & 07777) && errno != EPERM)
+		return -errno;
+	return utimensat(AT_FDCWD, path, times, AT_SYMLINK_NOFOLLOW) && errno != EPERM ? -errno : 0;
+}
+
+/* HOW is O_EXCL or O_TRUNC. */
+static int write_file(const struct restoring *s, const struct job_file *f, const char *path,
+		      int how)
+{
+	_cleanup_close_ int file = open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC | how,
+					0600);
+	const int r = file < 0 ? -errno : job_file_extract(f, s->checkpoint, file, 0);
+
+	if (r)
+		return r;
+	if (f->xattrs.len)
+		private_set_xattrs(file, &f->xattrs);
+	if (ftruncate(file, (off_t)f->saved.size) || (!job_file_is_local(path) && fsync(file)))
+		return -errno;
+	return set_attributes(path, &f->saved);
+}
+
+static int add_substitute(struct restoring *s, const struct job_file *f, const char *path)
+{
+	file_report_put(&s->substitutes, (struct file_report){ .path = f->path });
+	return file_report_put(&s->substitutes, (struct file_report){ .path = path });
+}
+
+/* The job goes on with its old version, as if it had kept that open. It lasts until the job ends.
+ */
+static int use_old_version(struct restoring *s, const struct job_file *f)
+{
+	const char *partial = PATH_JOIN(s->watch->dir->path, "old/partial");
+	char path[2 * PATH_MAX];
+	int r;
+
+	if (!(f->flags & FILE_HAS_COPY))
+		return NO_COPY;
+	if (s->is_trial)
+		return 0;
+	snprintf(path, sizeof(path), "%s/old/%" PRIx64 "-%o/%s", s->watch->dir->path, f->saved.sum,
+		 f->saved.mode, basename(f->path));
+	make_parents(path);
+	unlink(partial);
+	r = write_file(s, f, partial, O_EXCL);
+	if (!r && renameat2(AT_FDCWD, partial, AT_FDCWD, path, RENAME_NOREPLACE) && errno != EEXIST)
+		r = -errno;
+	return r ?: add_substitute(s, f, path);
+}
+
+/* The job may never need F again, so it is stopped only when one of REPORTS comes. */
+static int forbid(struct restoring *s, const struct job_file *f, uint32_t reports)
+{
+	struct job_file *watched = file_table_add(&s->watch->used, f->path);
+
+	if (!watched)
+		return -ENOMEM;
+	watched->forbidden = reports;
+	if (reports & REPORT_WRITTEN)
+		s->first_outdated = s->first_outdated ?: f->path;
+	return 0;
+}
+
+/* ---- files that all nodes share ---- */
+
+static int restore_held(struct restoring *s, const struct job_file *f, const struct wire_pfile *now,
+			enum difference d)
+{
+	const bool fits = now->mode == f->saved.mode && d != OTHER;
+
+	if (now->ino == f->saved.ino && (fits || !S_ISREG(f->saved.mode)))
+		return 0;
+	if (d == SAME && fits && (now->uid == geteuid() || !geteuid()))
+		return s->is_trial ? 0 : add_substitute(s, f, f->path);
+	return use_old_version(s, f);
+}
+
+static int restore_written(struct restoring *s, const struct job_file *f,
+			   const struct wire_pfile *now)
+{
+	const bool is_by_others = now->mode && s->conf->script_began_ns && !is_from_script(s, now);
+
+	if (is_by_others || !(f->flags & FILE_HAS_COPY) || (now->mode && !S_ISREG(now->mode)))
+		return CHANGED;
+	if (s->is_trial)
+		return 0;
+	make_parents(f->path);
+	return keep(s, now) ?: write_file(s, f, f->path, O_TRUNC);
+}
+
+static int check_closed(struct restoring *s, const struct job_file *f, const struct wire_pfile *now,
+			enum difference d)
+{
+	const bool by_script = is_from_script(s, now);
+
+	if (d == SAME || !s->conf->checks_closed || S_ISDIR(f->saved.mode))
+		return 0;
+	if (!f->saved.mode)
+		return by_script ? CHANGED : 0;
+	/* The job may have done that itself, after its checkpoint (closed_files.h). */
+	if (!s->conf->ended_cleanly && !by_script && f->flags & FILE_OWN &&
+	    nsec_to_timespec(now->ctime).tv_sec <= s->watch->dir->last_write)
+		return 0;
+	if (f->flags & FILE_OWN && d == GROWN)
+		return f->flags & REPORT_READ ? forbid(s, f, REPORT_READ | REPORT_HELD) : 0;
+	if (f->flags & FILE_OWN)
+		return restore_written(s, f, now);
+	if (s->conf->is_other_job)
+		return CHANGED;
+	/* A reader that has it open follows it, as tail -f does. */
+	if (d == GROWN && f->flags & REPORT_HELD && now->ino == f->saved.ino && !by_script)
+		return 0;
+	return forbid(s, f, REPORT_READ | REPORT_WRITTEN | REPORT_HELD);
+}
+
+static int restore_shared(struct restoring *s, const struct job_file *f,
+			  const struct wire_pfile *now)
+{
+	enum difference d;
+
+	if (f->flags & REPORT_HELD_WRITABLE)
+		return 0;
+	d = compare(f, now);
+	return check_closed(s, f, now, d)     ?:
+		       f->flags & REPORT_HELD ? restore_held(s, f, now, d) :
+						0;
+}
+
+/* ---- local files ---- */
+
+static bool is_open_elsewhere(const struct wire_pfile *now)
+{
+	_cleanup_close_ int file = S_ISREG(now->mode) ?
+					   open(now->path,
+						O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC) :
+					   -1;
+
+	/* The default signal for a broken lease would end us. */
+	return !fcntl(file, F_SETSIG, SIGWINCH) && fcntl(file, F_SETLEASE, F_WRLCK) &&
+	       errno == EAGAIN;
+}
+
+/* Only what the job has made and saved goes without a copy. */
+static int clear_away(struct restoring *s, const struct wire_pfile *now)
+{
+	const struct job_file *made = made_earlier(s, now);
+	int r = 0;
+
+	if ((geteuid() && now->uid != geteuid()) || is_open_elsewhere(now))
+		return TAKEN;
+	if (!made || !(made->flags & FILE_HAS_COPY))
+		r = keep(s, now);
+	return !r && remove(now->path) ? -errno : r;
+}
+
+/* An earlier run here has left files that the job has removed since, or has yet to make. */
+static int remove_outdated(struct restoring *s, const struct job_file *f,
+			   const struct wire_pfile *now)
+{
+	const struct job_file *wanted = file_table_find(&s->saved, f->path);
+	int r;
+
+	if (!now->mode || (wanted && wanted->saved.mode) ||
+	    (!made_earlier(s, now) && !(wanted && is_from_script(s, now))) ||
+	    !job_file_is_local(f->path))
+		return 0;
+	r = clear_away(s, now);
+	return r == TAKEN || r == -ENOTEMPTY ? 0 : r;
+}
+
+static int create(const struct restoring *s, const struct job_file *f)
+{
+	const struct wire_pfile *v = &f->saved;
+
+	if (S_ISDIR(v->mode))
+		return mkdir(f->path, 0700) ? -errno : 0;
+	if (S_ISREG(v->mode) && *v->link)
+		return link(v->link, f->path) ? -errno : 0;
+	if (S_ISREG(v->mode))
+		return write_file(s, f, f->path, O_EXCL);
+	if (S_ISLNK(v->mode) ? symlink(v->link, f->path) : mkfifo(f->path, 0600))
+		return -errno;
+	return set_attributes(f->path, v);
+}
+
+static bool is_in_place(const struct job_file *f, const struct wire_pfile *now)
+{
+	struct stat first;
+
+	if (S_ISREG(f->saved.mode) && *f->saved.link)
+		return !lstat(f->saved.link, &first) && first.st_ino == now->ino;
+	return compare(f, now) == SAME;
+}
+
+/* Notes a local file that the job or this restart has made. */
+static int claim(struct restoring *s, const struct job_file *f)
+{
+	struct job_file *watched = file_table_add(&s->watch->used, f->path);
+	struct private_version v;
+	const int r = watched ? job_file_stat(f->path, &v) : -ENOMEM;
+
+	if (r)
+		return r;
+	watched->is_restored = true;
+	watched->news |= f->flags & REPORT_CREATED;
+	file_watch_journal(s->watch, &v.f, true);
+	return 0;
+}
+
+static int restore_local(struct restoring *s, const struct job_file *f,
+			 const struct wire_pfile *now)
+{
+	const bool is_ours = f->flags & FILE_OWN || made_earlier(s, now) || is_from_script(s, now);
+	int r;
+
+	/* Another user can take any name in /tmp. */
+	if (now->mode && now->uid && now->uid != f->saved.uid && now->uid != geteuid())
+		return TAKEN;
+	if (is_in_place(f, now)) {
+		if (S_ISDIR(now->mode))
+			r = made_earlier(s, now) && chmod(f->path, (now->mode & 07777) | S_IRWXU) ?
+				    -errno :
+				    0;
+		else
+			r = is_ours ? set_attributes(f->path, &f->saved) : 0;
+		return !r && made_earlier(s, now) ? claim(s, f) : r;
+	}
+	if (S_ISREG(f->saved.mode) && !*f->saved.link && !(f->flags & FILE_HAS_COPY))
+		return NO_COPY;
+	if (now->mode && !(f->flags & FILE_OWN) && s->conf->is_other_job && s->conf->checks_closed)
+		return CHANGED;
+	if (now->mode && !is_ours)
+		return check_closed(s, f, now, OTHER) ?:
+			       f->flags & REPORT_HELD ? use_old_version(s, f) :
+							0;
+	r = now->mode ? clear_away(s, now) : 0;
+	r = r ?: create(s, f);
+	return r == -EEXIST && S_ISDIR(f->saved.mode) ? TAKEN : r ?: claim(s, f);
+}
+
+static int close_directory(struct restoring *s, const struct job_file *f,
+			   const struct wire_pfile *now)
+{
+	const struct job_file *watched = file_table_find(&s->watch->used, f->path);
+
+	return S_ISDIR(now->mode) && watched && watched->is_restored ?
+		       set_attributes(f->path, &f->saved) :
+		       0;
+}
+
+/* ---- all files ---- */
+
+typedef int (*file_step)(struct restoring *s, const struct job_file *f,
+			 const struct wire_pfile *now);
+
+/* Calls STEP for the files of T that have, or lack, FILE_LOCAL. A missing file has mode 0. */
+static int for_each(struct restoring *s, const struct file_table *t, uint32_t local, file_step step)
+{
+	FILE_TABLE_FOREACH(t, f) {
+		struct private_version v;
+		int r;
+
+		if ((f->flags & FILE_LOCAL) != local)
+			continue;
+		if (job_file_stat(f->path, &v))
+			v.f = (struct wire_pfile){ .path = f->path, .link = "" };
+		r = step(s, f, &v.f);
+		if (r) {
+			s->path = f->path;
+			return r;
+		}
+	}
+	return 0;
+}
+
+static int restore_all(struct restoring *s)
+{
+	int r = 0;
+
+	if (!access(PATH_JOIN(s->checkpoint, FILE_REPORT_LOCAL), F_OK)) {
+		/* A crash can cut off its last row. */
+		file_table_load(&s->journal, s->watch->dir->path, s->watch->journal);
+		file_table_sort(&s->journal, true);
+		file_table_sort(&s->saved, true);
+		r = for_each(s, &s->journal, 0, remove_outdated) ?:
+			    for_each(s, &s->saved, 0, remove_outdated);
+	}
+	file_table_sort(&s->saved, false);
+	s->is_trial = true;
+	r = r ?: for_each(s, &s->saved, 0, restore_shared);
+	s->is_trial = false;
+	r = r ?: for_each(s, &s->saved, FILE_LOCAL, restore_local);
+	r = r ?: for_each(s, &s->saved, 0, restore_shared);
+	file_table_sort(&s->saved, true);
+	r = r ?: for_each(s, &s->saved, FILE_LOCAL, close_directory);
+	file_watch_flush(s->watch, !r);
+	return r     ?:
+		       file_replace(s->checkpoint, FILE_REPORT_SUBSTITUTES, s->substitutes.buf,
+				    s->substitutes.len, 0600);
+}
+
+void file_restore_explain_change(const char *path)
+{
+	print_error("cfs run: the job is stopped, because %s has changed since its checkpoint: "
+		    "put the old contents back, or add --with-changes\n",
+		    path);
+}
+
+static void explain(const struct restoring *s, int result)
+{
+	if (s->nr_kept)
+		print_error("cfs run: warning: the restart has undone later changes to %s%s: if "
+			    "you need them, take them from %s\n",
+			    s->first_kept, s->nr_kept > 1 ? " and other files" : "", s->kept_dir);
+	if (!result && s->first_outdated)
+		print_error("cfs run: warning: %s has changed, and the job continues with the "
+			    "version that it has read: to start over, remove %s\n",
+			    s->first_outdated, s->watch->dir->path);
+	if (result == CHANGED)
+		file_restore_explain_change(s->path);
+	else if (result)
+		print_error("cfs run: cannot put back %s: %s\n", s->path,
+			    result == TAKEN ? "another program or user has that name on this node: "
+					      "continue on another node" :
+			    result == NO_COPY  ? "it has changed or is missing, and the checkpoint "
+						 "has no copy: restore it yourself" :
+			    result == -EBADMSG ? "the checkpoint is damaged" :
+						 strerror(-result));
+}
+
+bool file_restore(struct file_watch *w, const char *checkpoint,
+		  const struct file_restore_conf *conf)
+{
+	struct restoring s = { w, conf, PATH_JOIN(w->dir->path, checkpoint),
+			       .path = "the job's files" };
+	int r;
+
+	/* An older version has made this checkpoint. */
+	if (access(PATH_JOIN(s.checkpoint, FILE_REPORT_HELD), F_OK) && errno == ENOENT)
+		return true;
+	r = file_table_load(&s.saved, s.checkpoint, FILE_LIST) ?: restore_all(&s);
+	explain(&s, r);
+	wire_writer_release(&s.substitutes);
+	file_table_release(&s.journal);
+	file_table_release(&s.saved);
+	return !r;
+}

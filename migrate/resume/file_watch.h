@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Follows which files a job uses in this run, from the reports of its cfs-job. */
+#ifndef CFS_MIGRATE_RESUME_FILE_WATCH_H
+#define CFS_MIGRATE_RESUME_FILE_WATCH_H
+
+#include "migrate/resume/directory.h"
+#include "migrate/resume/file_table.h"
+
+struct file_watch {
+	const struct resume_dir *dir;
+	int sock; /* -1: cfs-job has ended, or is too old */
+	struct wire_writer input;
+	struct file_table used, unwatched_mounts;
+	uint64_t began_ns; /* The job has changed no file earlier in this run. */
+	bool has_run_steps; /* Slurm has started processes for it, whose files nobody reports. */
+	int error; /* -errno: `used` is incomplete */
+	const struct job_file *reopened; /* one whose use was `forbidden` */
+	/* The local files that the job has made on this node, for its next run here. */
+	char journal[96];
+	struct wire_writer journal_news;
+	uint64_t journal_ms;
+};
+
+/* Returns the socket for the job's stub (FILE_REPORT_FD), or -errno. */
+int file_watch_open(struct file_watch *w, const struct resume_dir *dir);
+/* Takes the waiting reports. True: the job is stopped, and waits for file_watch_answer(). */
+bool file_watch_read(struct file_watch *w, bool *ret_saves_local);
+/* ERROR is 0 or -errno. */
+void file_watch_answer(struct file_watch *w, int error);
+/* Adds the job's files that no report has named, or not by their present names. */
+void file_watch_complete(struct file_watch *w);
+/* Notes that the job has made the local file V. IS_SAVED: a checkpoint has it. */
+void file_watch_journal(struct file_watch *w, const struct wire_pfile *v, bool is_saved);
+/* Appends those notes to the journal, or with REPLACES makes them its contents. 0 or -errno. */
+int file_watch_flush(struct file_watch *w, bool replaces);
+
+#endif

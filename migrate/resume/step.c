@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/resume/step.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <getopt.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#include "common/cleanup.h"
+#include "common/escape.h"
+#include "common/text_file.h"
+#include "migrate/resume/batch.h"
+
+enum { SLOT_POLL_US = 200000, SLOT_FD_MIN = 100 };
+
+struct step {
+	const char *tasks, *nodes, *cpus;
+	const char *dir, *output, *error;
+	bool overlaps;
+};
+
+static bool is_one(const char *count)
+{
+	return !count || !strcmp(count, "1");
+}
+
+/* False if an option needs Slurm. Those marked 'u' mean nothing for a single task. */
+static bool parse(int argc, char **argv, struct step *s)
+{
+	static const struct option options[] = {
+		{ "ntasks", required_argument, NULL, 'n' },
+		{ "ntasks-per-node", required_argument, NULL, 'P' },
+		{ "nodes", required_argument, NULL, 'N' },
+		{ "cpus-per-task", required_argument, NULL, 'c' },
+		{ "chdir", required_argument, NULL, 'D' },
+		{ "output", required_argument, NULL, 'o' },
+		{ "error", required_argument, NULL, 'e' },
+		{ "export", required_argument, NULL, 'E' },
+		{ "overlap", no_argument, NULL, 'O' },
+		{ "cpu-bind", required_argument, NULL, 'u' },
+		{ "cpu_bind", required_argument, NULL, 'u' },
+		{ "distribution", required_argument, NULL, 'u' },
+		{ "exact", no_argument, NULL, 'u' },
+		{ "exclusive", optional_argument, NULL, 'u' },
+		{ "hint", required_argument, NULL, 'u' },
+		{ "job-name", required_argument, NULL, 'u' },
+		{ "kill-on-bad-exit", optional_argument, NULL, 'u' },
+		{ "mem", required_argument, NULL, 'u' },
+		{ "mem-per-cpu", required_argument, NULL, 'u' },
+		{ "mpi", required_argument, NULL, 'u' },
+		{ "quiet", no_argument, NULL, 'u' },
+		{ "unbuffered", no_argument, NULL, 'u' },
+		{ 0 },
+	};
+
+	opterr = 0;
+	for (int c; (c = getopt_long(argc, argv, "+n:N:c:D:o:e:J:m:K::Qu", options, NULL)) >= 0;) {
+		if (c == '?' || (c == 'E' && strcasecmp(optarg, "ALL") != 0) ||
+		    (c == 'P' && !is_one(optarg)))
+			return false;
+		if ((c == 'o' || c == 'e') &&
+		    (strpbrk(optarg, "%\\") || !strpbrk(optarg, "./") || getenv("SLURM_OPEN_MODE")))
+			return false;
+		s->tasks = c == 'n' ? optarg : s->tasks;
+		s->nodes = c == 'N' ? optarg : s->nodes;
+		s->cpus = c == 'c' ? optarg : s->cpus;
+		s->dir = c == 'D' ? optarg : s->dir;
+		s->output = c == 'o' ? optarg : s->output;
+		s->error = c == 'e' ? optarg : s->error;
+		s->overlaps |= c == 'O';
+	}
+	return optind < argc && is_one(s->tasks) && is_one(s->nodes) &&
+	       is_one(getenv("SLURM_JOB_NUM_NODES"));
+}
+
+/* As in Slurm, a step waits for its share of the job's processors. The task keeps the lock. */
+static void await_processors(const char *dir, const struct step *s)
+{
+	const long all = MAX(strtol(getenv("SLURM_CPUS_ON_NODE") ?: "", NULL, 10), 1);
+	const long wanted = MIN(MAX(strtol(s->cpus ?: "", NULL, 10), 1), all);
+	const int opened = open(PATH_JOIN(dir, "bin/processors"), O_WRONLY | O_CREAT, 0600);
+	const int file = fcntl(opened, F_DUPFD, SLOT_FD_MIN);
+
+	close(opened);
+	for (;; usleep(SLOT_POLL_US))
+		for (long at = 0; at + wanted <= all; at++)
+			if (!fcntl(file, F_SETLK,
+				   &(struct flock){
+					   .l_type = F_WRLCK, .l_start = at, .l_len = wanted }) ||
+			    errno != EAGAIN)
+				return;
+}
+
+static bool redirect(const char *path, int fd)
+{
+	_cleanup_close_ int file = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC,
+					0666);
+
+	return file >= 0 && dup2(file, fd) >= 0;
+}
+
+/* Returns the name that has failed. srun also finds a program in the working directory. */
+static const char *execute(const struct step *s, char **command)
+{
+	setenv("SLURM_NTASKS", "1", true);
+	setenv("SLURM_NPROCS", "1", true);
+	setenv("CFS_RESUME_STEP", getenv("SLURM_JOB_ID") ?: "", true);
+	if (s->cpus)
+		setenv("SLURM_CPUS_PER_TASK", s->cpus, true);
+	if (s->dir && chdir(s->dir))
+		return s->dir;
+	if (s->output &&
+	    (!redirect(s->output, STDOUT_FILENO) || dup2(STDOUT_FILENO, STDERR_FILENO) < 0))
+		return s->output;
+	if (s->error && !redirect(s->error, STDERR_FILENO))
+		return s->error;
+	execvp(*command, command);
+	if (errno == ENOENT)
+		execv(*command, command);
+	return *command;
+}
+
+/* PATH may also lead to the directories of the jobs that have submitted this one. */
+static void execute_real_srun(char **argv)
+{
+	_cleanup_free_ char *dirs = strdup(getenv("PATH") ?: "");
+	char real[PATH_MAX];
+
+	for (char *rest = dirs; rest;) {
+		const char *path = PATH_JOIN(strsep(&rest, ":"), "srun");
+
+		if (realpath(path, real) && strcmp(basename(real), "cfs") != 0)
+			execv(path, argv);
+	}
+}
+
+int step_main(int argc, char **argv)
+{
+	struct step s = { getenv("SLURM_NTASKS") ?: getenv("SLURM_NTASKS_PER_NODE"),
+			  .cpus = getenv("SLURM_CPUS_PER_TASK") };
+	const char *dir = batch_enclosing_dir(), *failed = "srun";
+
+	if (dir && parse(argc, argv, &s)) {
+		/* A step within a step would wait for its own processors. */
+		if (!s.overlaps &&
+		    strcmp(getenv("CFS_RESUME_STEP") ?: "", getenv("SLURM_JOB_ID") ?: "") != 0)
+			await_processors(dir, &s);
+		failed = execute(&s, argv + optind);
+	} else {
+		/* These name the nodes of the job's first run. Without them, srun asks Slurm. */
+		if (dir) {
+			unsetenv("SLURM_NODELIST");
+			unsetenv("SLURM_JOB_NODELIST");
+		}
+		execute_real_srun(argv);
+	}
+	print_error("srun: error: %s: %s\n", failed, strerror(errno));
+	return 2;
+}

@@ -72,7 +72,7 @@ int fs_lost_files(struct cli_node *n, const struct fs_args *a)
 			    integrity_err_text(r));
 	else if (lf.nr_nameless)
 		print_error("cfs fs: snapshots or removed files lack parts. To name them, run in "
-			    "the top directory of %s: find .snapshots -type f -size +1M -exec cat "
+			    "the top directory of %s: find .snapshots -type f -exec cat "
 			    "{} + >/dev/null\n",
 			    a->words[0]);
 	return r < 0 || lf.nr_named || lf.nr_nameless;

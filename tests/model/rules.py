@@ -47,9 +47,10 @@ def complete_scrub(w, name):
     return eventually(scrub)
 
 
-def lacks_only_parts(got, expected):
-    """The attributes and the first MiB never leave the filesystem's own replicas."""
-    return (got and expected and len(got) == len(expected) and got[:3] == expected[:3] and
+def lacks_only_parts(got, expected, snapshot):
+    """The attributes and a live file's first MiB stay on the replicas. A snapshot's old blocks spread together."""
+    kept = 2 if snapshot else 3
+    return (got and expected and len(got) == len(expected) and got[:kept] == expected[:kept] and
             all(g in (e, UNREADABLE) for g, e in zip(got, expected)))
 
 
@@ -67,7 +68,7 @@ def read_everything(w, filesystems, after_loss=False):
         for path in sorted({*files, *tree.paths()}):
             got, expected = files.get(path), tree.inodes[path].summary() if path in tree.inodes else None
             if got != expected:
-                require(after_loss and lacks_only_parts(got, expected),
+                require(after_loss and lacks_only_parts(got, expected, snapshot),
                         f"{fs.path(snapshot)}/{path} is {got}, expected {expected} (mode, owner, CRC of each MiB)")
                 damaged.append((fs, snapshot, path))
     return damaged

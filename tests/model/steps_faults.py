@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Steps in which nodes die, data is lost for good, or a backup is tried out."""
 import copy
+import re
 import time
 
 import rules
@@ -67,6 +68,10 @@ def check_damage_is_reported(w, damaged, verdicts):
             listed = w.lab.cfs(f"fs lost-files {fs.name}", check=False)
             require(listed.returncode == 1 and sorted(set(listed.stdout.split()) & set(fs.tree.paths())) == live,
                     f"{paths} give EIO, but lost-files exits with {listed.returncode} and says: {listed.said}")
+            if advice := re.search(r"find \.snapshots .*", listed.said):
+                found = w.lab.shell(f"cd {fs.path(None)}; {advice[0]}", check=False).said
+                require(all(f"{snapshot}/{path}:" in found for each, snapshot, path in damaged if each is fs and snapshot),
+                        f"{paths} give EIO, but {advice[0]} says: {found}")
         eventually(lists_them)
     note("acknowledge all losses")
     acknowledge(w)

@@ -259,11 +259,14 @@ struct guest *guest_by_pidns(struct service *svc, uint64_t pidns)
 static bool may_have(const struct guest *g, uint32_t cpid)
 {
 	const struct service_conf *conf = &g->svc->conf;
+	uint64_t ns;
 
 	for (size_t i = 0; i < g->job.nr_pids; i++)
 		if (g->job.pids[i].cpid == cpid)
 			return true;
-	return cpid_node(conf->pid_bits, cpid) == conf->node_id && !kill((pid_t)cpid_pid(conf->pid_bits, cpid), 0);
+	/* A stub, or the zombie that reserves the pid, is in the node's own namespace. */
+	ns = cpid_node(conf->pid_bits, cpid) == conf->node_id ? tree_namespace((pid_t)cpid_pid(conf->pid_bits, cpid), "pid") : 0;
+	return ns && ns != tree_namespace(getpid(), "pid");
 }
 
 static pid_t find_in_guest(struct guest *g, uint32_t cpid)

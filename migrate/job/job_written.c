@@ -140,8 +140,7 @@ static void add_name(struct job_written *w, uint64_t mask, struct fanotify_event
 	struct file_handle *handle = (struct file_handle *)info->handle;
 	const char *name = (const char *)handle->f_handle + handle->handle_bytes;
 
-	/* Later mounts come first, because they show the directory under the job's name for it. */
-	for (size_t i = w->nr_filesystems; i-- > 0;) {
+	for (size_t i = 0; i < w->nr_filesystems; i++) {
 		_cleanup_close_ int mount = -1, dir = -1;
 
 		if (memcmp(w->filesystems[i].fsid, &info->fsid, sizeof(info->fsid)) != 0)
@@ -257,8 +256,17 @@ static void watch_names(struct job_written *w, const struct mounts_entry *e)
 		if (!memcmp(known->fsid, fs->fsid, sizeof(fs->fsid)) &&
 		    (!w->reports || !strcmp(known->dir, e->dir)))
 			return;
+	fs->root_len = strlen(e->root);
 	fs->dir = strdup(e->dir);
 	w->nr_filesystems += fs->dir != NULL;
+}
+
+/* A bind mount, such as /scratch, names a file better than the whole disk that contains it. */
+static int innermost_first(const void *a, const void *b)
+{
+	const struct written_filesystem *x = a, *y = b;
+
+	return (int)y->root_len - (int)x->root_len;
 }
 
 static int watch_mounts(struct job_written *w)
@@ -276,6 +284,7 @@ static int watch_mounts(struct job_written *w)
 		else if (errno == ENOSPC || errno == ENOMEM)
 			r = -errno;
 	}
+	qsort(w->filesystems, w->nr_filesystems, sizeof(*w->filesystems), innermost_first);
 	return r;
 }
 

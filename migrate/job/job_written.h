@@ -32,6 +32,7 @@ struct job_written {
 	struct written_filesystem {
 		int fsid[2];
 		char *dir;
+		size_t root_len; /* of the path within the filesystem that is mounted there */
 	} filesystems[WRITTEN_FILESYSTEMS_MAX];
 };
 

@@ -335,6 +335,10 @@ int file_save(struct file_watch *w, const struct file_save_conf *conf,
 			 "make fewer than a million");
 	if (!r)
 		r = loaded && loaded != -ENOENT ? loaded : save_all(&s, ret_problem);
+	if (file_watch_has_lost_tmp(w)) {
+		snprintf(ret_problem, FILE_PROBLEM_MAX, FILE_LOST_TMP);
+		r = -ESTALE;
+	}
 	if (r && !*ret_problem)
 		format_line(ret_problem, FILE_PROBLEM_MAX, "cannot list its files in %.800s: %s",
 			    w->dir->path, strerror(-r));

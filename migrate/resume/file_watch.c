@@ -2,6 +2,7 @@
 #include "migrate/resume/file_watch.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <fts.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -22,7 +23,8 @@ enum {
 	FILES_MAX = 1000000,
 	PIECE = 256 << 10,
 	PIECES_AT_ONCE = 16,
-	JOURNAL_MS = 100
+	JOURNAL_MS = 100,
+	REMOVAL_US = 500000,
 };
 
 int file_watch_open(struct file_watch *w, const struct resume_dir *dir)
@@ -41,6 +43,7 @@ int file_watch_open(struct file_watch *w, const struct resume_dir *dir)
 
 void file_watch_journal(struct file_watch *w, const struct wire_pfile *v, bool is_saved)
 {
+	w->has_used_tmp |= path_is_within(v->path, "/tmp");
 	job_file_put(&w->journal_news,
 		     &(struct job_file){ *v, .flags = is_saved ? FILE_HAS_COPY : 0 });
 }
@@ -80,6 +83,7 @@ static struct job_file *note(struct file_watch *w, const char *path, uint32_t fl
 		return NULL;
 	}
 	f->news |= flags;
+	w->has_used_tmp |= !strncmp(path, "/tmp/", strlen("/tmp/"));
 	/* An open file that the job appends to counts as written, and not as read. */
 	if (f->forbidden & (flags & REPORT_HELD_WRITABLE ? REPORT_WRITTEN : flags))
 		w->reopened = f;
@@ -148,6 +152,12 @@ static void take_use(struct file_watch *w, const struct file_report *r)
 		f->reported_id = r->id;
 }
 
+/* CRIU runs inside the job, and probes the kernel once after each boot. */
+static bool is_of_criu(const char *path)
+{
+	return !fnmatch("/run/criu.kdat*", path, 0) || !fnmatch("/tmp/.criu.*", path, 0);
+}
+
 static void take_report(struct file_watch *w, const struct file_report *r)
 {
 	if (r->flags & REPORT_SAVE_BEGINS)
@@ -157,8 +167,7 @@ static void take_report(struct file_watch *w, const struct file_report *r)
 		w->error = -(int)r->id;
 	else if (r->flags & REPORT_UNWATCHED)
 		w->error = file_table_add(&w->unwatched_mounts, r->path) ? w->error : -ENOMEM;
-	else if (*r->path != '/' || path_is_within(r->path, w->dir->path) ||
-		 strstr(r->path, "/run/criu.kdat") == r->path)
+	else if (*r->path != '/' || path_is_within(r->path, w->dir->path) || is_of_criu(r->path))
 		return;
 	else if (r->flags & (REPORT_READ | REPORT_WRITTEN | REPORT_HELD))
 		take_use(w, r);
@@ -294,4 +303,30 @@ void file_watch_complete(struct file_watch *w)
 	complete_unwatched(w);
 	if (w->has_run_steps)
 		complete_steps(w);
+}
+
+/* ---- Slurm's private /tmp ---- */
+
+static size_t count_in_tmp(const struct file_watch *w)
+{
+	struct stat st;
+	size_t nr = 0;
+
+	FILE_TABLE_FOREACH(&w->used, f)
+		nr += path_is_within(f->path, "/tmp") && !lstat(f->path, &st);
+	return nr;
+}
+
+bool file_watch_has_lost_tmp(const struct file_watch *w)
+{
+	struct stat tmp;
+	size_t nr;
+
+	/* A private one is not sticky, or is the user's own. */
+	if (!w->has_used_tmp || stat("/tmp", &tmp) ||
+	    (tmp.st_nlink && tmp.st_mode & S_ISVTX && !tmp.st_uid))
+		return false;
+	nr = count_in_tmp(w);
+	usleep(REMOVAL_US);
+	return count_in_tmp(w) < nr || stat("/tmp", &tmp) || !tmp.st_nlink;
 }

@@ -13,6 +13,7 @@ struct file_watch {
 	struct file_table used, unwatched_mounts;
 	uint64_t began_ns; /* The job has changed no file earlier in this run. */
 	bool has_run_steps; /* Slurm has started processes for it, whose files nobody reports. */
+	bool has_used_tmp;
 	int error; /* -errno: `used` is incomplete */
 	const struct job_file *reopened; /* one whose use was `forbidden` */
 	/* The local files that the job has made on this node, for its next run here. */
@@ -29,6 +30,13 @@ bool file_watch_read(struct file_watch *w, bool *ret_saves_local);
 void file_watch_answer(struct file_watch *w, int error);
 /* Adds the job's files that no report has named, or not by their present names. */
 void file_watch_complete(struct file_watch *w);
+/*
+ * Older versions of Slurm remove a job's private /tmp as soon as they tell the job to end. True if
+ * that has begun, and the job has used it. The job must be stopped. May wait for half a second.
+ */
+bool file_watch_has_lost_tmp(const struct file_watch *w);
+#define FILE_LOST_TMP \
+	"Slurm has removed its /tmp: keep its files elsewhere, or save it more often with --every"
 /* Notes that the job has made the local file V. IS_SAVED: a checkpoint has it. */
 void file_watch_journal(struct file_watch *w, const struct wire_pfile *v, bool is_saved);
 /* Appends those notes to the journal, or with REPLACES makes them its contents. 0 or -errno. */

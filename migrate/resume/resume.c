@@ -432,7 +432,9 @@ static int obey_signal(struct run *r)
 		return suspend(r);
 	if (r->watch.reopened)
 		return stop_for_changed_file(r);
-	return r->stub || !WIFEXITED(r->status) ? suspend(r) : finish(r);
+	/* The loss of its files may have ended the job. */
+	return r->stub || !WIFEXITED(r->status) || file_watch_has_lost_tmp(&r->watch) ? suspend(r) :
+											finish(r);
 }
 
 static int supervise(struct run *r)
@@ -448,7 +450,7 @@ static int supervise(struct run *r)
 			save(r, false);
 		}
 	}
-	if (!r->end_signal && was_cgroup_signalled(r))
+	if (!r->end_signal && (was_cgroup_signalled(r) || file_watch_has_lost_tmp(&r->watch)))
 		step(r);
 	if (r->watch.reopened)
 		return stop_for_changed_file(r);

@@ -272,6 +272,14 @@ static bool was_removed(const struct refill_source *src, const struct inode *in)
 						   in->stamp.epoch < src->pos.epoch;
 }
 
+/* A rename or a link counts as a change too, but leaves the mtime alone. */
+static bool has_same_names(const struct inode *ours, const struct inode *theirs)
+{
+	return is_same_version(ours, theirs) ||
+	       (S_ISREG(ours->mode) && ours->change == theirs->change + 1 &&
+		ours->mtime != theirs->mtime);
+}
+
 /* K is one of our names. The repair brings a name back if it has lost the removal. */
 static int drop_if_outdated(struct refill *rf, const struct batch_item *k)
 {
@@ -287,7 +295,7 @@ static int drop_if_outdated(struct refill *rf, const struct batch_item *k)
 	if (r <= 0)
 		return r;
 	r = census_find_inode(&rf->source->view, d.ino, &theirs);
-	if (r < 0 || (r ? !is_same_version(&ours, &theirs) : !was_removed(rf->source, &ours)))
+	if (r < 0 || (r ? !has_same_names(&ours, &theirs) : !was_removed(rf->source, &ours)))
 		return MIN(r, 0);
 	for (size_t i = 0; !r && i < sizeof(kinds); i++)
 		r = view_delete_all(&rf->census.view, KEY_OF(kinds[i], d.ino), &b);

@@ -33,6 +33,10 @@ timeout 1200 "$sim" --seed 151477400
 timeout 1200 "$sim" --seed 151488350
 # A repair brings back a removed file without its data, and a program writes a part of a block.
 timeout 1200 "$sim" --seed 82560288
+# A repair brings back the former name of a file that was written later, and another file has that name.
+timeout 1200 "$sim" --seed 816264420
+# A cut holds up an open, while another machine creates and removes its name.
+timeout 1200 "$sim" --seed 816262737
 # A node restarts and discards its damaged metadata for a resync, whose source is then restored.
 timeout 1200 "$sim" --seed 39 --scenario crossed/manifest,old-backup
 # A write changes a part of a block that only one replica has intact, and all lose power.

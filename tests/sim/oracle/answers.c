@@ -14,6 +14,7 @@
 #include <errno.h>
 #include <sys/param.h>
 
+#include "cluster/config/times.h"
 #include "tests/sim/oracle/history.h"
 
 static bool is_neighbour(const struct call *c, const struct call *change)
@@ -54,6 +55,26 @@ static bool fits_lost_inode(const struct history *h, size_t place, const struct 
 	return place > c->earliest && dir && dir->entries[c->name] && !model_find(h->moments[place].model, dir->entries[c->name]);
 }
 
+/*
+ * Another machine's create has cost the open its only retry. That machine removed the file too, and the open was held up for longer than
+ * a removed inode stays (docs/limits.md).
+ */
+static bool fits_overtaken_open(const struct history *h, size_t place, const struct call *c)
+{
+	const struct model_inode *dir = model_find(h->moments[c->earliest].model, c->ino);
+
+	if (c->status != -ESTALE || c->kind != CALL_OPEN || c->answered_us - c->called_us <= TIME_WALK_MS * MS || !dir || dir->entries[c->name])
+		return false;
+	for (size_t at = c->earliest + 1; at < place; at++) {
+		const struct model_inode *then = model_find(h->moments[at].model, c->ino);
+		const struct model_inode *file = then && then->entries[c->name] ? model_find(h->moments[place].model, then->entries[c->name]) : NULL;
+
+		if (file && file->freed)
+			return true;
+	}
+	return false;
+}
+
 /* Errors that have their reason outside of the model. */
 static bool is_excused(const struct history *h, const struct call *c)
 {
@@ -67,7 +88,7 @@ static bool fits(const struct history *h, size_t place, const struct call *c)
 {
 	const struct model *m = h->moments[place].model;
 
-	return model_fits(m, c) || fits_early_pages(h, m, c) || fits_lost_inode(h, place, c);
+	return model_fits(m, c) || fits_early_pages(h, m, c) || fits_lost_inode(h, place, c) || fits_overtaken_open(h, place, c);
 }
 
 /* Does it fit when the changes that its neighbours have under way are left out? */

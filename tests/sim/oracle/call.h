@@ -55,6 +55,7 @@ struct call {
 
 	/* The history's own. */
 	uint64_t called, answered; /* in its ticks; answered is UINT64_MAX as long as nobody knows the outcome */
+	uint64_t called_us, answered_us;
 	struct state *done;	   /* what a server made of it last */
 	struct local_change *local; /* NULL: its mount has not carried it out by itself */
 	size_t earliest, place;	   /* among the moments: where it may have taken effect from, and where it did */

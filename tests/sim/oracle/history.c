@@ -33,6 +33,7 @@ struct call *history_call(struct history *h, const struct call *asked)
 	c->answered = UINT64_MAX;
 	if (!c->called) {
 		c->called = ++h->ticks;
+		c->called_us = h->sim->world.now;
 		trace(h, c, "begins");
 	}
 	return c;
@@ -42,6 +43,7 @@ void history_answer(struct history *h, struct call *c, int status)
 {
 	c->status = status;
 	c->answered = ++h->ticks;
+	c->answered_us = h->sim->world.now;
 	h->answers[h->nr_answers++] = c;
 	trace(h, c, "is answered");
 }

@@ -178,7 +178,8 @@ static void check_program(struct look *l, pid_t pid)
 	user = device_user_find(name, cmdline, len);
 	if (!user && !strcmp(name, "tar"))
 		user = find_in_tar_options(pid);
-	if (!user)
+	/* The others fail with a message, so a job that would lose all its work is saved. */
+	if (!user || (l->s->is_supervised && !user->walks))
 		return;
 	l->has_directory = false;
 	l->directory[0] = l->file[0] = 0;
@@ -201,7 +202,7 @@ static int check_database(void *ctx, const struct held *fd)
 	int r = 0;
 
 	/* cfs-home keeps the connections to a database in a data directory apart. */
-	if (!is_cluster && !plan_place_of(&l->devs, fd))
+	if (!is_cluster && !plan_place_of(&l->devs, fd) && !l->s->saves_local)
 		return 0;
 	/* A local file is refused, which takes more evidence. */
 	if (!databases_is_one(fd) && !databases_is_empty_one(fd, !is_cluster))
@@ -211,7 +212,8 @@ static int check_database(void *ctx, const struct held *fd)
 	if (r == -EEXIST)
 		problem = "was opened both before and after the last move: try again when one "
 			  "connection is closed";
-	else if (!is_cluster && (fd->flags & O_ACCMODE) == O_RDWR && l->s->p.kind == SOURCE_MOVE)
+	else if (!is_cluster && (fd->flags & O_ACCMODE) == O_RDWR &&
+		 (l->s->p.kind == SOURCE_MOVE || l->s->saves_local))
 		problem = "could be damaged by a new connection after the move: try again when it "
 			  "is closed, or put it on /cluster";
 	else if (is_cluster && !transfer_is_understood(l->s, TRANSFER_device))
@@ -242,7 +244,7 @@ static void look(struct source *s, struct reasons *reasons, bool is_dumped)
 	source_devs(s, false, &l.devs);
 	mounts_read(&l.mounts, s->p.root); /* A failure leaves the table empty. */
 	for (size_t i = 0; i < s->tree.nr && !r; i++) {
-		if (s->p.kind == SOURCE_MOVE)
+		if (s->p.kind == SOURCE_MOVE || s->is_supervised)
 			check_program(&l, s->tree.procs[i].pid);
 		r = held_fds(s->tree.procs[i].pid, check_database, &l);
 	}

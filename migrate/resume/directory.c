@@ -19,8 +19,6 @@
 #include "migrate/deputy/order.h"
 #include "migrate/plan/plan.h"
 
-#define LOCK_FILE "cfs-resume.lock"
-
 enum { LOCK_POLL_MS = 250, SILENT_WAIT_MS = 60000 };
 enum { DEAD_AFTER_S = 2 * RESUME_HEARTBEAT_MS / 1000 }; /* since its last heartbeat */
 
@@ -105,7 +103,7 @@ void resume_dir_remove(struct resume_dir *d)
 {
 	resume_dir_start_over(d);
 	unlinkat(d->fd, "command", 0);
-	unlinkat(d->fd, LOCK_FILE, 0);
+	unlinkat(d->fd, RESUME_LOCK_FILE, 0);
 	cleanup_close_p(&(int){ TAKE_FD(d->lock) });
 	rmdir(d->path);
 }
@@ -128,7 +126,7 @@ bool resume_dir_is_in_cluster(int fd)
 
 bool resume_dir_is_locked(const char *path)
 {
-	_cleanup_close_ int lock = open(PATH_JOIN(path, LOCK_FILE), O_RDONLY | O_CLOEXEC);
+	_cleanup_close_ int lock = open(PATH_JOIN(path, RESUME_LOCK_FILE), O_RDONLY | O_CLOEXEC);
 
 	return lock >= 0 && flock(lock, LOCK_SH | LOCK_NB);
 }
@@ -214,8 +212,9 @@ bool resume_dir_open(struct resume_dir *d, const char *path, const char *command
 		return refuse(d->path, "it is not on a CFS filesystem: work in /cluster, or give "
 				       "--resume=/cluster/DIR");
 	}
-	if (!is_empty(d->path) && !has(d, LOCK_FILE))
+	if (!is_empty(d->path) && !has(d, RESUME_LOCK_FILE))
 		return refuse(d->path, "it has other files: give a new or empty directory");
-	d->lock = openat(d->fd, LOCK_FILE, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+	d->lock = openat(d->fd, RESUME_LOCK_FILE, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC,
+			 0600);
 	return take_lock(d, waits) && take_command(d, command, len);
 }

@@ -9,6 +9,7 @@
 #include <time.h>
 
 enum { RESUME_HEARTBEAT_MS = 5000 };
+#define RESUME_LOCK_FILE "cfs-resume.lock"
 #define RESUME_DIR_PREFIX "cfs-resume-" /* of the default names */
 
 struct resume_dir {

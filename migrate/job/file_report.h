@@ -11,6 +11,8 @@
 enum {
 	/* The descriptor at which the job's stub has a stream socket to the supervisor. */
 	FILE_REPORT_FD = 63,
+	/* The supervisor sends this byte, which is no answer, for a SIGTERM to the job's group. */
+	FILE_REPORT_TERMINATE = 255,
 	/* From this level on, the supervisor also saves the job's local files. */
 	FILE_REPORT_LOCAL_LEVEL = 10,
 };

@@ -2,6 +2,7 @@
 /* cfs-job's link to the supervisor of a job that resumes (file_report.h). */
 #include <errno.h>
 #include <poll.h>
+#include <signal.h>
 #include <sys/socket.h>
 
 #include "migrate/files/private.h"
@@ -67,6 +68,11 @@ void supervisor_serve(struct jobd *j)
 	if (len > 0)
 		memmove(queue->buf, queue->buf + len, queue->len -= (size_t)len);
 	len = queue->err ? 0 : recv(j->supervisor, &answer, 1, MSG_DONTWAIT);
+	if (len > 0 && answer == FILE_REPORT_TERMINATE) {
+		if (j->group > 1)
+			killpg(j->group, SIGTERM);
+		return;
+	}
 	/* An earlier answer is for a cfs-migrated that has died. */
 	if (len > 0 && !--j->nr_questions)
 		pass_answer(j, -answer);

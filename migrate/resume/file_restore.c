@@ -390,6 +390,20 @@ static int for_each(struct restoring *s, const struct file_table *t, uint32_t lo
 	return 0;
 }
 
+/* The directory's date stays that of the checkpoint. */
+static int store_substitutes(const struct restoring *s)
+{
+	struct stat st;
+	int r;
+
+	if (stat(s->checkpoint, &st))
+		return -errno;
+	r = file_replace(s->checkpoint, FILE_REPORT_SUBSTITUTES, s->substitutes.buf,
+			 s->substitutes.len, 0600);
+	utimensat(AT_FDCWD, s->checkpoint, (struct timespec[]){ st.st_atim, st.st_mtim }, 0);
+	return r;
+}
+
 static int restore_all(struct restoring *s)
 {
 	int r = 0;
@@ -411,9 +425,7 @@ static int restore_all(struct restoring *s)
 	file_table_sort(&s->saved, true);
 	r = r ?: for_each(s, &s->saved, FILE_LOCAL, close_directory);
 	file_watch_flush(s->watch, !r);
-	return r     ?:
-		       file_replace(s->checkpoint, FILE_REPORT_SUBSTITUTES, s->substitutes.buf,
-				    s->substitutes.len, 0600);
+	return r ?: store_substitutes(s);
 }
 
 void file_restore_explain_change(const char *path)

@@ -36,6 +36,7 @@ enum {
 	ASK_MS = 300000,
 	ASK_AGAIN_MS = 20000,
 	ASK_TRIES = 3,
+	START_MS = 5000,
 	DRAIN_MS = 2000,
 	CLEAN_UP_MS = 20000,
 	REQUEUE_MS = 60000,
@@ -388,8 +389,9 @@ static void cancel_job(struct run *r)
 	const uint64_t until_ms = monotonic_ms() + CLEAN_UP_MS;
 
 	resume_dir_discard_checkpoints(&r->dir);
-	if (r->script_word && r->stub)
-		killpg(r->stub, SIGTERM);
+	/* The deputy passes no SIGTERM on. */
+	if (r->script_word)
+		file_watch_answer(&r->watch, -FILE_REPORT_TERMINATE);
 	while (r->script_word && r->stub && monotonic_ms() < until_ms)
 		step(r);
 	kill_job(r);
@@ -428,6 +430,10 @@ static int obey_signal(struct run *r)
 			    "signal only cfs run, as systemd does with KillMode=mixed\n");
 		return suspend(r);
 	}
+	/* The job runs a moment before its stub says so. */
+	for (const uint64_t until_ms = monotonic_ms() + START_MS;
+	     r->started >= 0 && monotonic_ms() < until_ms;)
+		step(r);
 	if (r->has_run && r->stub && save(r, true))
 		return suspend(r);
 	if (r->watch.reopened)

@@ -21,13 +21,13 @@ must_start_twice unsaved "cfs run $job"
 
 # These stand for Slurm's commands. squeue knows only job 1.
 user node1 'mkdir bin; cd bin
-	printf "#!/bin/sh\n%s\n" "[ \$5 = 1 ] && echo \"RUNNING|UNLIMITED|1|1|0|N/A|None|0:01|\"" >squeue
+	printf "#!/bin/sh\n%s\n" "[ \$5 = 1 ] && echo \"RUNNING|UNLIMITED|1|1|\${RESTARTS:-0}|N/A|None|0:01|1|1|1700000000|\"" >squeue
 	printf "#!/bin/sh\n%s\n" "echo \$* >>/cluster/w/requests" >scontrol; chmod +x *'
 in_slurm() { settings="export PATH=/cluster/w/bin:\$PATH SLURM_JOB_ID=$1; " "${@:2}"; } # ID COMMAND...
 
 step "a requeued job whose command has changed does its work again"
 must_be "the status" "$(in_slurm 1 interrupt node1 "--resume $(counts changed)" 'test -s changed.starts' TERM)" 143
-in_slurm 1 must_start_twice changed "SLURM_RESTART_COUNT=1 cfs run --resume $(counts changed true) 2>why"
+in_slurm 1 must_start_twice changed "RESTARTS=1 cfs run --resume $(counts changed true) 2>why"
 user node1 "grep 'has a checkpoint of another' why && rm why"
 
 step "a job that squeue does not tell about is not requeued"

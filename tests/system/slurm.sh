@@ -134,7 +134,8 @@ must_be "its output" "$(as_ada cat ranks.out rank{0,1}.starts | xargs)" "start s
 as_ada cmp rank{0,1}.out
 eventually 200 "the job that spoils its files is complete" has_field "$careless" State COMPLETED
 said=$(as_ada cat /cluster/careless/said)
-[[ $said == *"a pipe gets the output of earlier runs again"*"c.closed was shortened"* ]] || fail "it said: $said"
+[[ $said == *"undone later changes to /cluster/careless/c.closed"*"a pipe gets the output of earlier runs again"* ]] || fail "it said: $said"
+diff <(as_ada cat /cluster/careless/c.closed) <(echo header; as_ada cat task1.open)
 must_equal_twin "$raised" raised 600
 must_be "the restarts after the limit was raised" "$(field "$raised" RestartCnt)" 0
 eventually 200 "the job whose command changes has ended" has_field "$changing" State COMPLETED

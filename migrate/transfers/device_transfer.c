@@ -178,8 +178,7 @@ static void check_program(struct look *l, pid_t pid)
 	user = device_user_find(name, cmdline, len);
 	if (!user && !strcmp(name, "tar"))
 		user = find_in_tar_options(pid);
-	/* The others fail with a message, so a job that would lose all its work is saved. */
-	if (!user || (l->s->is_supervised && !user->walks))
+	if (!user)
 		return;
 	l->has_directory = false;
 	l->directory[0] = l->file[0] = 0;

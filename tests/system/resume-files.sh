@@ -44,9 +44,9 @@ for dir in $places; do
 	echo text >temporary; mv temporary 'a b'; ln 'a b' linked; ln -s nowhere link; mkfifo fifo; truncate -s 5G sparse
 done
 cd /srv/a; exec 3<>b/open 4<>removed 5</tmp/existing/large; rm removed; flock 3; echo kept >&4
-before=$(describe); pause one; diff - <(describe) <<<"$before"
+before=$(describe); pause one; diff - <(describe) <<<"$before" >&2
 for dir in $places; do rm $dir/link $dir/linked; echo more >>$dir/large; done
-before=$(describe); pause two; diff - <(describe) <<<"$before"
+before=$(describe); pause two; diff - <(describe) <<<"$before" >&2
 flock -n b/open echo free || cat /proc/self/fd/4
 END
 user node1 'mkdir /tmp/existing'

@@ -226,9 +226,16 @@ static bool is_unwatched(const struct file_watch *w, dev_t dev)
 	return false;
 }
 
-static const char *inode_key(uint64_t ino, char ret_key[24])
+/* The inode INO on the filesystem of PATH, or of the nearest directory above it that exists. */
+static const char *inode_key(const char *path, uint64_t ino, char ret_key[48])
 {
-	snprintf(ret_key, 24, "%" PRIu64, ino);
+	struct stat st = { 0 };
+	char dir[PATH_MAX];
+
+	snprintf(dir, sizeof(dir), "%s", path);
+	while (lstat(dir, &st) && job_file_go_up(dir))
+		;
+	snprintf(ret_key, 48, "%" PRIu64 " %" PRIu64, (uint64_t)st.st_dev, ino);
 	return ret_key;
 }
 
@@ -238,15 +245,16 @@ static void search_unwatched(struct file_watch *w, const char *path, const struc
 	const bool is_local = job_file_is_local(path);
 	_cleanup_dir_ DIR *dir = opendir(path);
 	struct private_version v;
-	char key[24];
+	char key[48];
 
 	for (const struct dirent *e; dir && (e = dir_next(dir));) {
 		const char *child = PATH_JOIN(path, e->d_name);
 
-		if (file_table_find(lost, inode_key(e->d_ino, key)))
+		if (lost->files && e->d_type == DT_REG &&
+		    file_table_find(lost, inode_key(path, e->d_ino, key)))
 			note(w, child, REPORT_WRITTEN);
-		else if (is_local && !job_file_stat(child, &v) && v.f.uid == geteuid() &&
-			 v.f.btime >= w->began_ns)
+		if (is_local && !job_file_stat(child, &v) && v.f.uid == geteuid() &&
+		    v.f.btime >= w->began_ns)
 			note_tree(w, child, 0);
 	}
 }
@@ -255,7 +263,7 @@ static void search_unwatched(struct file_watch *w, const char *path, const struc
 static void complete_unwatched(struct file_watch *w)
 {
 	_cleanup_file_table_ struct file_table dirs = { 0 }, lost = { 0 };
-	char path[PATH_MAX], key[24];
+	char path[PATH_MAX], key[48];
 	struct stat st;
 
 	FILE_TABLE_FOREACH(&w->used, f) {
@@ -265,7 +273,7 @@ static void complete_unwatched(struct file_watch *w)
 		    !(f->news & (REPORT_WRITTEN | REPORT_HELD) && job_file_is_local(f->path)))
 			continue;
 		if (is_lost)
-			file_table_add(&lost, inode_key(f->reported_id, key));
+			file_table_add(&lost, inode_key(f->path, f->reported_id, key));
 		snprintf(path, sizeof(path), "%s", f->path);
 		do
 			file_table_add(&dirs, path);

@@ -263,19 +263,24 @@ static int take_inode(struct refill *rf, uint64_t ino, const struct batch_item *
 	return r;
 }
 
-/* Was the file written before the source's position, so that the source would have it? */
+/* Is the file from before the source's position, so that the source would have it? */
 static bool was_removed(const struct refill_source *src, const struct inode *in)
 {
-	if (!S_ISREG(in->mode) || !in->stamp.lsn)
+	if (!S_ISREG(in->mode))
 		return false;
+	/* It has no stamp before its first write. */
+	if (!in->stamp.lsn)
+		return src->is_current(src->ctx, KEY_INODE(in->ino));
 	return in->stamp.epoch == src->pos.epoch ? in->stamp.lsn <= src->pos.lsn :
 						   in->stamp.epoch < src->pos.epoch;
 }
 
-/* A rename or a link counts as a change too, but leaves the mtime alone. */
-static bool has_same_names(const struct inode *ours, const struct inode *theirs)
+/* Is NAME unchanged since the source's position? A rename counts as a change, but leaves the mtime
+ * alone. */
+static bool has_same_name(const struct refill_source *src, struct meta_key name,
+			  const struct inode *ours, const struct inode *theirs)
 {
-	return is_same_version(ours, theirs) ||
+	return src->is_current(src->ctx, &name) || is_same_version(ours, theirs) ||
 	       (S_ISREG(ours->mode) && ours->change == theirs->change + 1 &&
 		ours->mtime != theirs->mtime);
 }
@@ -295,7 +300,8 @@ static int drop_if_outdated(struct refill *rf, const struct batch_item *k)
 	if (r <= 0)
 		return r;
 	r = census_find_inode(&rf->source->view, d.ino, &theirs);
-	if (r < 0 || (r ? !has_same_names(&ours, &theirs) : !was_removed(rf->source, &ours)))
+	if (r < 0 || (r ? !has_same_name(rf->source, key_of(k), &ours, &theirs) :
+			  !was_removed(rf->source, &ours)))
 		return MIN(r, 0);
 	for (size_t i = 0; !r && i < sizeof(kinds); i++)
 		r = view_delete_all(&rf->census.view, KEY_OF(kinds[i], d.ino), &b);

@@ -35,6 +35,8 @@ timeout 1200 "$sim" --seed 151488350
 timeout 1200 "$sim" --seed 82560288
 # A repair brings back the former name of a file that was written later, and another file has that name.
 timeout 1200 "$sim" --seed 816264420
+# A repair brings back a removed file as it was before its first write.
+timeout 1200 "$sim" --seed 816277472
 # A cut holds up an open, while another machine creates and removes its name.
 timeout 1200 "$sim" --seed 816262737
 # A node restarts and discards its damaged metadata for a resync, whose source is then restored.

@@ -35,7 +35,7 @@ hold() # NAME
 	eventually 150 "$1 has a checkpoint" as_ada sh -c "test -e $1/waits -a $1/*/checkpoint -nt $1/waits"
 	as_ada scontrol requeuehold "${jobs[$1]}"
 	eventually 150 "$1 is saved" is_in_state "$1" PENDING
-	as_ada touch "$1/go"
+	as_ada mkdir "$1/go"
 }
 must_end() # NAME STATE OUTPUT-PATTERN
 {

@@ -136,6 +136,7 @@ eventually 200 "the job that spoils its files is complete" has_field "$careless"
 said=$(as_ada cat /cluster/careless/said)
 [[ $said == *"undone later changes to /cluster/careless/c.closed"*"a pipe gets the output of earlier runs again"* ]] || fail "it said: $said"
 diff <(as_ada cat /cluster/careless/c.closed) <(echo header; as_ada cat task1.open)
+must_be "the kept copy" "$(as_ada sh -c "cat cfs-resume-$careless-*.newer-*/cluster/careless/c.closed; rm -r cfs-resume-$careless-*.newer-*")" header
 must_equal_twin "$raised" raised 600
 must_be "the restarts after the limit was raised" "$(field "$raised" RestartCnt)" 0
 eventually 200 "the job whose command changes has ended" has_field "$changing" State COMPLETED

@@ -25,7 +25,8 @@ requires_twins()
 # The test defines on_node NODE COMMAND..., which passes the standard input on.
 twins() # NODE COMMAND
 {
-	ON_LIMIT=3000 on_node "$1" "${as_ordinary_user[@]}" "${twins_driver[@]}" "$2" "$seed" "${programs[@]}"
+	ON_LIMIT=3000 on_node "$1" "${as_ordinary_user[@]}" env "CFS_BOUNDS=${CFS_BOUNDS:-}" \
+		"${twins_driver[@]}" "$2" "$seed" "${programs[@]}"
 }
 
 # The jobs that a drain names as unsafe finish before the next drain. The driver reads the messages.

@@ -3,7 +3,7 @@
 #
 # Real programs give the same output, files and exit status with and without moves. See tests/twins/README.md.
 #
-#   twins.sh [--drain] [--quick | NAME...]      default: all
+#   twins.sh [--drain | --resume] [--quick | NAME...]      default: all
 # shellcheck disable=SC2016 # for the nodes' shells
 . "$(dirname "$0")/../lib/functions.sh"
 . "$CFS_SRCDIR/tests/lib/twins.sh"
@@ -25,8 +25,8 @@ reboot_node1()
 	lab start node1
 }
 
-drains=
-[[ ${1:-} != --drain ]] || { drains=yes; shift; }
+mode=
+[[ ${1:-} != --drain && ${1:-} != --resume ]] || { mode=$1; shift; }
 programs=("$@")
 [[ $* != --quick ]] || programs=("${QUICK[@]}")
 requires_twins
@@ -37,13 +37,21 @@ lab up 3
 on node1 cfs balance off
 add_ordinary_user node1 node2 node3
 on node1 install -d -o cfs-user /cluster/twins
-if [[ $drains ]]; then
+if [[ $mode == --drain ]]; then
 	twins node1 start
 	twins node1 advance
 	drain_twins
 	step "node1 reboots"
 	reboot_node1
 	twins node1 finish
+elif [[ $mode == --resume ]]; then
+	on node1 install -d -o cfs-user /cluster/home
+	for node in node1 node2 node3; do on $node usermod --home /cluster/home cfs-user; done
+	# The third run finds what the first has left on its node, and the last finds nothing.
+	for node in node1 node2 node1 node3; do
+		step "a run on $node"
+		twins $node resume
+	done
 else
 	twins node1 move
 fi

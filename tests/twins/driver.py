@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Runs the programs twice and compares the runs. See README.md.
 
-  driver.py COMMAND SEED [NAME...]      as an ordinary user; on node1, except for "advance"
+  driver.py COMMAND SEED [NAME...]      as an ordinary user; on node1, except for "advance" and "resume"
 
   missing     prints the programs that cannot run here, and what they need
   move        the whole test with moves
@@ -9,6 +9,7 @@
   advance     lets these jobs do some more steps
   leave-out   reads the JSON of a drain, and lets the jobs finish that it names as unsafe
   finish      lets all jobs finish, and compares
+  resume      gives each program its next run under cfs run --resume; the fourth compares
 """
 import json
 import os
@@ -21,6 +22,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import resumed
 from inputs import write_inputs
 from twin import DEADLINE_S, GATES, HERE, HOME, SLOW_STEPS, STEPS, Failure, Twin, wait_until
 
@@ -69,10 +71,14 @@ def is_silent_enough(moves: list[tuple[str, str]]) -> bool:
     return silent * 100 >= len(moves) * SILENT_PERCENT
 
 
-def summarize(twins, outcomes, moves):
+def list_outcomes(twins, outcomes):
     say(f"{len(twins)} ran")
     for outcome, names in sorted(outcomes.items()):
         say(f"{len(names)} {outcome}: {' '.join(names)}")
+
+
+def summarize(twins, outcomes, moves):
+    list_outcomes(twins, outcomes)
     if not is_silent_enough(moves):
         sys.exit(f"FAILED: fewer than {SILENT_PERCENT} % of the moves were silent")
     if "FAILED" in outcomes:
@@ -231,6 +237,25 @@ def finish(twins, _seed):
         sys.exit("FAILED: the drains have not reported every move")
 
 
+def resume(twins, seed):
+    record = GATES / "outcomes.json"
+    if record.exists():
+        number, outcomes = json.loads(record.read_text())
+    else:
+        furnish_home()
+        number, outcomes = 0, {"saved": [twin.name for twin in twins]}
+    waiting = outcomes.pop("saved", [])
+    latest = for_each([twin for twin in twins if twin.name in waiting],
+                      lambda twin: resumed.run(twin, number, random.Random(f"{seed} {twin.name} {number}")))
+    for outcome, names in latest.items():
+        outcomes.setdefault(outcome, []).extend(names)
+    record.write_text(json.dumps([number + 1, outcomes]))
+    if number == resumed.SAVES:
+        list_outcomes(twins, outcomes)
+        if "FAILED" in outcomes:
+            sys.exit(1)
+
+
 def main(command, seed, *names):
     known = {path.stem: Twin(path) for path in sorted((HERE / "programs").glob("*.*"))}
     for name in set(names) - set(known):
@@ -240,7 +265,8 @@ def main(command, seed, *names):
         for twin in filter(Twin.missing, twins):
             say(f"skipped scene: {twin.name}: needs {' '.join(twin.missing())}")
         return
-    run = {"move": move, "start": start, "advance": advance, "leave-out": leave_out, "finish": finish}[command]
+    run = {"move": move, "start": start, "advance": advance, "leave-out": leave_out, "finish": finish,
+           "resume": resume}[command]
     run([twin for twin in twins if not twin.missing()], seed)
 
 

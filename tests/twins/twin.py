@@ -20,12 +20,12 @@ class Failure(Exception):
     pass
 
 
-def wait_until(what, condition):
+def wait_until(what, condition, deadline_s=DEADLINE_S):
     began = time.monotonic()
     while not condition():
         waited = time.monotonic() - began
-        if waited > DEADLINE_S:
-            raise Failure(f"not within {DEADLINE_S} s: {what}")
+        if waited > deadline_s:
+            raise Failure(f"not within {deadline_s} s: {what}")
         time.sleep(min(1, 0.02 + waited / 10))
 
 
@@ -70,6 +70,9 @@ class Twin:
         shutil.copy(self.source, self.work / f".job{self.source.suffix}")
         for name in "limit", "position", "pid":
             (self.gate / name).write_bytes(b"")
+        return self.options()
+
+    def options(self):
         env = dict(os.environ, HOME=self.work, DATA=HOME / "data", SHARED=self.shared, TWIN_GATE=self.gate,
                    PATH=f"{HOME}/bin:{os.environ['PATH']}", LC_ALL="C.UTF-8")
         return {"cwd": self.work, "env": env, "stdin": subprocess.DEVNULL, "start_new_session": True}

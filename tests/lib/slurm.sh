@@ -5,6 +5,7 @@
 # partition "urgent" preempt others. Each node's Slurm has its cgroups below those of the caller.
 SLURM=/var/lib/cfs-deps/slurm
 SLURM_CONTROLLERS=(freezer memory cpuacct cpuset)
+SLURM_SCRATCH=(/tmp /var/tmp /scratch /dev/shm)
 
 requires_slurm()
 {
@@ -28,8 +29,24 @@ slurm_give_cgroups() # NODE
 	done
 }
 
+# Lab nodes share /var/tmp and have no /scratch. This gives each its own, on a disk. The last lab
+# removes the mount points that are listed in "made".
+slurm_give_scratch()
+{
+	local root=${CFS_LAB_ROOT:-/var/tmp/cfs-lab} node
+	[[ -d /scratch ]] || { echo /scratch >>"$root/made"; mkdir -p /scratch; }
+	for node in node1 node2 node3; do
+		on $node bash -ec 'for dir in /scratch /var/tmp; do
+			install -d -m 1777 "$0$dir"
+			for kept; do [[ $kept != $dir/* ]] || mount --mkdir --bind "$kept" "$0$kept"; done
+			mount --rbind "$0$dir" $dir
+		done' "$root/$CFS_LAB/$node/own" "$root" "$CFS_SRCDIR" "$CFS_BUILDDIR"
+		on $node mkdir "${SLURM_SCRATCH[@]/%//only-here}" || fail "$node shares a scratch directory"
+	done
+}
+
 # The daemons need their plain names.
-slurm_configure() # NODE
+slurm_configure() # NODE CPUS
 {
 	local libraries=("$SLURM"/usr/lib/*/slurm-wlm)
 	on "$1" sh -ec "mkdir -p /etc/slurm /etc/munge /run/munge /run/slurm
@@ -69,7 +86,7 @@ slurm_configure() # NODE
 	SlurmdTimeout=30
 	KillWait=120
 	MinJobAge=3600
-	NodeName=node[1-3] NodeAddr=10.99.0.[1-3] CPUs=8 RealMemory=4000
+	NodeName=node[1-3] NodeAddr=10.99.0.[1-3] CPUs=$2 RealMemory=$(($2 * 500))
 	PartitionName=normal Nodes=ALL Default=YES PriorityTier=1
 	PartitionName=urgent Nodes=ALL PriorityTier=2
 	END
@@ -77,11 +94,11 @@ slurm_configure() # NODE
 
 slurm_is_idle() { [[ $(slurm node1 sinfo -h -p normal -t idle -o %D) == 3 ]]; }
 
-slurm_start()
+slurm_start() # [CPUS-PER-NODE]
 {
 	local node
 	for node in node1 node2 node3; do
-		slurm_configure $node
+		slurm_configure $node "${1:-8}"
 		slurm_give_cgroups $node
 		slurm $node munged --force --log-file /var/log/munged.log --seed-file /run/munge/seed
 		[[ $node != node1 ]] || slurm node1 /run/slurm/slurmctld

@@ -104,14 +104,17 @@ start_run() # NODE-OFFSET MINUTES LAST-STEP
 	set_partition UP
 	eventually 30 "all jobs have started" none_waits
 	set_partition DOWN
+	step "$(wc -l <<<"$places") jobs have started"
 	must_be "the list of misplaced jobs" "$(our_jobs -t all -o '%i %N' | sort | comm -13 - <(echo "$places"))" ""
 }
 
-# Later runs empty the output files, so look for warnings now.
-end_run()
+# Later runs empty the output files, so look for warnings now. On a busy machine, a time limit can come
+# before a job has reached STEP.
+end_run() # STEP
 {
 	eventually 100 "all jobs are requeued" none_runs
 	as_ada sh -c 'grep -s "^cfs[ :]" jobs/*/*.out jobs/*/*.err | tee -a warnings'
+	as_ada sh -c 'cd /cluster/steps/begun; grep -Lx "$0" * | xargs -r echo "not yet in step $0:"' "$1"
 }
 
 collect() # DIRECTORY
@@ -170,15 +173,15 @@ submit_all ''
 start_run 0 60 2
 eventually 60 "all jobs are in their third step" all_have_begun 3
 as_ada srun --quiet --partition urgent --nodes 3 --cpus-per-task $CPUS true
-end_run
+end_run 3
 
 step "the second run, on another node, meets its time limit"
 start_run 1 1 4
-end_run
+end_run 5
 
 step "the third run, on the first node again, meets its time limit"
 start_run 0 1 6
-end_run
+end_run 7
 
 step "the fourth run, on the third node, finishes"
 start_run 2 60 8

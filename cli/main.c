@@ -135,6 +135,8 @@ int main(int argc, char **argv)
 {
 	if (argc && !strcmp(basename(argv[0]), "srun"))
 		return step_main(argc, argv);
+	if (argc && !strcmp(basename(argv[0]), "sbcast"))
+		return step_broadcast_main(argc, argv);
 	open_streams();
 	escape_stderr();
 	atexit(close_output);

@@ -36,7 +36,8 @@ static int provide_srun(const struct resume_dir *d)
 		return -ENOENT;
 	mkdirat(d->fd, "bin", 0700);
 	unlinkat(d->fd, "bin/srun", 0);
-	if (symlinkat(self, d->fd, "bin/srun") ||
+	unlinkat(d->fd, "bin/sbcast", 0);
+	if (symlinkat(self, d->fd, "bin/srun") || symlinkat(self, d->fd, "bin/sbcast") ||
 	    asprintf(&path, "%s/bin:%s", d->path, getenv("PATH") ?: "/usr/bin:/bin") < 0)
 		return -errno;
 	setenv("CFS_RESUME_DIR", d->path, true);

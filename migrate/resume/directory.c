@@ -88,10 +88,10 @@ void resume_dir_discard_checkpoints(const struct resume_dir *d)
 
 void resume_dir_start_over(struct resume_dir *d)
 {
-	static const char *const files[] = { "finished",    "clean-end", "outputs",	 "sizes",
-					     "stdin",	    "stdout",	 "stdout.sent",	 "stderr",
-					     "stderr.sent", "job",	 "slurm_script", "bin",
-					     "made",	    "old" };
+	static const char *const files[] = { "finished", "clean-end",	"outputs", "sizes",
+					     "stdin",	 "stdin.file",	"stdout",  "stdout.sent",
+					     "stderr",	 "stderr.sent", "job",	   "slurm_script",
+					     "bin",	 "made",	"old" };
 
 	d->was_used = false;
 	resume_dir_discard_checkpoints(d);

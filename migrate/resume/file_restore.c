@@ -213,7 +213,7 @@ static int check_closed(struct restoring *s, const struct job_file *f, const str
 	if (d == SAME || !s->conf->checks_closed || S_ISDIR(f->saved.mode))
 		return 0;
 	if (!f->saved.mode)
-		return by_script ? CHANGED : 0;
+		return by_script ? forbid(s, f, REPORT_READ | REPORT_HELD) : 0;
 	/* The job may have done that itself, after its checkpoint (closed_files.h). */
 	if (!s->conf->ended_cleanly && !by_script && f->flags & FILE_OWN &&
 	    nsec_to_timespec(now->ctime).tv_sec <= s->watch->dir->last_write)
@@ -442,8 +442,8 @@ static void explain(const struct restoring *s, int result)
 			    "you need them, take them from %s\n",
 			    s->first_kept, s->nr_kept > 1 ? " and other files" : "", s->kept_dir);
 	if (!result && s->first_outdated)
-		print_error("cfs run: warning: %s has changed, and the job continues with the "
-			    "version that it has read: to start over, remove %s\n",
+		print_error("cfs run: warning: %s has changed since the job read it, so the job "
+			    "stops if it uses that file again: to start over, remove %s\n",
 			    s->first_outdated, s->watch->dir->path);
 	if (result == CHANGED)
 		file_restore_explain_change(s->path);

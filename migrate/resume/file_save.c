@@ -80,6 +80,18 @@ static bool is_from_script(const struct saving *s, const struct wire_pfile *v)
 	return s->conf->script_began_ns && v->ctime >= s->conf->script_began_ns;
 }
 
+/* Is PATH below a directory that all users share, such as /tmp? */
+static bool is_scratch(const char *path)
+{
+	char dir[PATH_MAX];
+	struct stat st;
+
+	for (snprintf(dir, sizeof(dir), "%s", path); job_file_go_up(dir);)
+		if (!stat(dir, &st) && st.st_mode & S_ISVTX)
+			return true;
+	return false;
+}
+
 /* The flags of F, which is NOW, for the new list. 0: it is left out. */
 static uint32_t classify(const struct saving *s, const struct job_file *f,
 			 const struct wire_pfile *now)
@@ -107,9 +119,12 @@ static uint32_t classify(const struct saving *s, const struct job_file *f,
 		return flags | FILE_LOCAL;
 	if (geteuid() && now->uid != geteuid())
 		return 0;
-	return flags & FILE_OWN || (flags && (f->flags & FILE_LOCAL || is_from_script(s, now))) ?
-		       flags | FILE_LOCAL :
-		       0;
+	if (flags & FILE_OWN || (flags && (f->flags & FILE_LOCAL || is_from_script(s, now))))
+		return flags | FILE_LOCAL;
+	/* An earlier job may have staged this input. One that does not fit must be on every node.
+	 */
+	return flags && space_of(now) <= s->local.left && is_scratch(f->path) ? flags | FILE_LOCAL :
+										0;
 }
 
 /* Adds the directories above the local files, and checks their size before anything is copied. */

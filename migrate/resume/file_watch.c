@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "common/bytes.h"
 #include "migrate/resume/file_watch.h"
 
 #include <errno.h>
 #include <fnmatch.h>
 #include <fts.h>
 #include <inttypes.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -292,14 +294,36 @@ static void complete_steps(struct file_watch *w)
 	const char *last = NULL;
 	struct stat st;
 
-	FILE_TABLE_FOREACH(&w->used, f)
-		if (f->news & (REPORT_CREATED | REPORT_HELD) && !lstat(f->path, &st) &&
+	FILE_TABLE_FOREACH(&w->used, f) {
+		char dir[PATH_MAX];
+
+		snprintf(dir, sizeof(dir), "%s", f->path);
+		if (f->news & REPORT_WRITTEN)
+			job_file_go_up(dir);
+		if (f->news & (REPORT_CREATED | REPORT_HELD | REPORT_WRITTEN) && !lstat(dir, &st) &&
 		    S_ISDIR(st.st_mode) && st.st_uid == geteuid() && !(st.st_mode & S_ISVTX))
-			file_table_add(&tops, f->path);
+			file_table_add(&tops, dir);
+	}
 	file_table_sort(&tops, false);
 	FILE_TABLE_FOREACH(&tops, top)
 		if (!last || !path_is_within(top->path, last))
 			note_tree(w, last = top->path, w->began_ns);
+}
+
+/* mkdir -p of a directory that exists causes no report. */
+static void note_usual_directories(struct file_watch *w)
+{
+	static const char *const tops[] = { "/tmp", "/var/tmp", "/dev/shm", "/scratch" };
+	const struct passwd *user = getpwuid(geteuid());
+	const char *const names[] = { user ? user->pw_name : NULL, getenv("SLURM_JOB_ID") };
+	char real[PATH_MAX];
+	struct stat st;
+
+	for (size_t i = 0; i < ARRAY_LEN(tops); i++)
+		for (size_t k = 0; k < ARRAY_LEN(names); k++)
+			if (names[k] && realpath(PATH_JOIN(tops[i], names[k]), real) &&
+			    !stat(real, &st) && S_ISDIR(st.st_mode) && st.st_uid == geteuid())
+				note(w, real, REPORT_READ);
 }
 
 void file_watch_complete(struct file_watch *w)
@@ -308,6 +332,7 @@ void file_watch_complete(struct file_watch *w)
 
 	if (realpath(getenv("TMPDIR") ?: "/tmp", tmpdir) && job_file_is_local(tmpdir))
 		note(w, tmpdir, REPORT_HELD);
+	note_usual_directories(w);
 	complete_unwatched(w);
 	if (w->has_run_steps)
 		complete_steps(w);

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
@@ -62,6 +63,34 @@ static int spool_input(const struct resume_dir *d)
 	return r;
 }
 
+bool launch_has_other_input(const struct resume_dir *d)
+{
+	_cleanup_close_ int spool = openat(d->fd, "stdin", O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+	const off_t size = lseek(spool, 0, SEEK_END);
+	char old[PATH_MAX], now[PATH_MAX];
+	struct stat st;
+	off_t at = 0;
+
+	if (fstat(STDIN_FILENO, &st) || S_ISCHR(st.st_mode))
+		return false;
+	if (text_file_read_link(PATH_JOIN(d->path, "stdin.file"), old, sizeof(old)))
+		return S_ISREG(st.st_mode) &&
+		       text_file_read_link(FD_PATH(STDIN_FILENO), now, sizeof(now)) &&
+		       strcmp(old, now) != 0;
+	/* A caller that gives no input again may never close its pipe. */
+	while (size > 0 &&
+	       poll(&(struct pollfd){ STDIN_FILENO, POLLIN }, 1, at ? -1 : INPUT_NOTICE_MS) > 0) {
+		const ssize_t len = read(STDIN_FILENO, now, sizeof(now));
+
+		if (len <= 0)
+			return at && at != size;
+		if (pread(spool, old, (size_t)len, at) != len || memcmp(old, now, (size_t)len) != 0)
+			return true;
+		at += len;
+	}
+	return false;
+}
+
 static int use_spool(struct wire_stdfd *stream, const struct resume_dir *d, const char *name,
 		     uint32_t flags)
 {
@@ -87,6 +116,9 @@ static int describe(struct run_spec *spec, char **command, const struct resume_d
 
 	if (isatty(STDIN_FILENO))
 		start->in.kind = STDFD_NULL;
+	unlinkat(d->fd, "stdin.file", 0);
+	if (!r && start->in.kind == STDFD_FILE && symlinkat(start->in.path, d->fd, "stdin.file"))
+		r = -errno;
 	if (!r && start->in.kind == STDFD_RELAY)
 		r = spool_input(d) ?: use_spool(&start->in, d, "stdin", O_RDONLY);
 	return r						 ?:

@@ -17,6 +17,9 @@
 pid_t launch_job(const struct resume_options *o, const struct resume_dir *d, int reports,
 		 int *ret_started);
 
+/* Is standard input another file, or other bytes, than in the job's first run? May read it. */
+bool launch_has_other_input(const struct resume_dir *d);
+
 struct save_order {
 	uint32_t cpid;
 	const char *files; /* an absolute path, or NULL */

@@ -120,7 +120,7 @@ static int remove_as_owner(struct resume_dir *d)
 	d->lock = TAKE_FD(lock);
 	file_remove_tree(PATH_JOIN(d->path, "cut"));
 	resume_dir_remove(d);
-	return rmdir(d->path) && errno != ENOENT ? -errno : 0;
+	return resume_dir_checkpoint(d) && !access(d->path, F_OK) ? -EACCES : 0;
 }
 
 /* The owner could turn a directory into a link meanwhile, so root does not use its own rights. */

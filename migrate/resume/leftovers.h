@@ -24,7 +24,7 @@ struct leftover {
 
 /* Calls FN for those in and below TOP that the user may read. FN may remove it. 0 or -errno. */
 int leftovers_find(char *top, void (*fn)(void *ctx, const struct leftover *l), void *ctx);
-/* -EBUSY: a run uses it. -ENOTEMPTY: it has other files too, which stay. */
+/* -EBUSY: a run uses it. Other files in it stay. */
 int leftover_remove(const char *path);
 
 #endif

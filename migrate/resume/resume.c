@@ -526,6 +526,10 @@ static bool restore_files(struct run *r)
 			    r->dir.path);
 		return false;
 	}
+	if (checkpoint && conf.checks_closed && launch_has_other_input(&r->dir)) {
+		file_restore_explain_change("standard input");
+		return false;
+	}
 	return !checkpoint || file_restore(&r->watch, checkpoint, &conf);
 }
 

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
@@ -19,13 +20,48 @@ enum { SLOT_POLL_US = 200000, SLOT_FD_MIN = 100 };
 
 struct step {
 	const char *tasks, *nodes, *cpus;
-	const char *dir, *output, *error;
+	const char *dir;
+	char output[PATH_MAX], error[PATH_MAX];
+	char number[24];
 	bool overlaps;
 };
 
 static bool is_one(const char *count)
 {
 	return !count || !strcmp(count, "1");
+}
+
+/* The name of a file as srun(1) defines it. False for the patterns and words that only Slurm knows.
+ */
+static bool expand(const struct step *s, const char *pattern, char ret_path[PATH_MAX])
+{
+	const char *job = getenv("SLURM_JOB_ID") ?: "";
+	size_t len = 0;
+
+	for (const char *p = pattern; *p && len < PATH_MAX; p++) {
+		if (*p != '%') {
+			len += (size_t)snprintf(ret_path + len, PATH_MAX - len, "%c", *p);
+			continue;
+		}
+		if (!*++p || !strchr("jJs", *p))
+			return false;
+		len += (size_t)snprintf(ret_path + len, PATH_MAX - len, "%s%s%s",
+					*p == 's' ? "" : job, *p == 'J' ? "." : "",
+					*p == 'j' ? "" : s->number);
+	}
+	return len < PATH_MAX && strpbrk(pattern, "./%") && !strchr(pattern, '\\') &&
+	       !getenv("SLURM_OPEN_MODE");
+}
+
+/* Slurm's own count starts again in each run, and lacks the steps that run in place. */
+static void take_number(const char *dir, struct step *s)
+{
+	_cleanup_close_ int file = open(PATH_JOIN(dir, "bin/steps"),
+					O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+
+	if (write(file, "\n", 1) == 1)
+		snprintf(s->number, sizeof(s->number), "%lld",
+			 (long long)lseek(file, 0, SEEK_CUR) - 1);
 }
 
 /* False if an option needs Slurm. Those marked 'u' mean nothing for a single task. */
@@ -51,7 +87,6 @@ static bool parse(int argc, char **argv, struct step *s)
 		{ "kill-on-bad-exit", optional_argument, NULL, 'u' },
 		{ "mem", required_argument, NULL, 'u' },
 		{ "mem-per-cpu", required_argument, NULL, 'u' },
-		{ "mpi", required_argument, NULL, 'u' },
 		{ "quiet", no_argument, NULL, 'u' },
 		{ "unbuffered", no_argument, NULL, 'u' },
 		{ 0 },
@@ -62,15 +97,12 @@ static bool parse(int argc, char **argv, struct step *s)
 		if (c == '?' || (c == 'E' && strcasecmp(optarg, "ALL") != 0) ||
 		    (c == 'P' && !is_one(optarg)))
 			return false;
-		if ((c == 'o' || c == 'e') &&
-		    (strpbrk(optarg, "%\\") || !strpbrk(optarg, "./") || getenv("SLURM_OPEN_MODE")))
+		if ((c == 'o' || c == 'e') && !expand(s, optarg, c == 'o' ? s->output : s->error))
 			return false;
 		s->tasks = c == 'n' ? optarg : s->tasks;
 		s->nodes = c == 'N' ? optarg : s->nodes;
 		s->cpus = c == 'c' ? optarg : s->cpus;
 		s->dir = c == 'D' ? optarg : s->dir;
-		s->output = c == 'o' ? optarg : s->output;
-		s->error = c == 'e' ? optarg : s->error;
 		s->overlaps |= c == 'O';
 	}
 	return optind < argc && is_one(s->tasks) && is_one(s->nodes) &&
@@ -109,14 +141,18 @@ static const char *execute(const struct step *s, char **command)
 	setenv("SLURM_NTASKS", "1", true);
 	setenv("SLURM_NPROCS", "1", true);
 	setenv("CFS_RESUME_STEP", getenv("SLURM_JOB_ID") ?: "", true);
+	setenv("SLURM_STEP_ID", s->number, true);
+	setenv("SLURM_STEPID", s->number, true);
+	setenv("SLURM_STEP_NUM_TASKS", "1", true);
+	setenv("SLURM_STEP_NUM_NODES", "1", true);
 	if (s->cpus)
 		setenv("SLURM_CPUS_PER_TASK", s->cpus, true);
 	if (s->dir && chdir(s->dir))
 		return s->dir;
-	if (s->output &&
+	if (*s->output &&
 	    (!redirect(s->output, STDOUT_FILENO) || dup2(STDOUT_FILENO, STDERR_FILENO) < 0))
 		return s->output;
-	if (s->error && !redirect(s->error, STDERR_FILENO))
+	if (*s->error && !redirect(s->error, STDERR_FILENO))
 		return s->error;
 	execvp(*command, command);
 	if (errno == ENOENT)
@@ -125,13 +161,13 @@ static const char *execute(const struct step *s, char **command)
 }
 
 /* PATH may also lead to the directories of the jobs that have submitted this one. */
-static void execute_real_srun(char **argv)
+static void execute_real(char **argv)
 {
 	_cleanup_free_ char *dirs = strdup(getenv("PATH") ?: "");
 	char real[PATH_MAX];
 
 	for (char *rest = dirs; rest;) {
-		const char *path = PATH_JOIN(strsep(&rest, ":"), "srun");
+		const char *path = PATH_JOIN(strsep(&rest, ":"), basename(*argv));
 
 		if (realpath(path, real) && strcmp(basename(real), "cfs") != 0)
 			execv(path, argv);
@@ -144,7 +180,9 @@ int step_main(int argc, char **argv)
 			  .cpus = getenv("SLURM_CPUS_PER_TASK") };
 	const char *dir = batch_enclosing_dir(), *failed = "srun";
 
-	if (dir && parse(argc, argv, &s)) {
+	if (dir)
+		take_number(dir, &s);
+	if (dir && *s.number && parse(argc, argv, &s)) {
 		/* A step within a step would wait for its own processors. */
 		if (!s.overlaps &&
 		    strcmp(getenv("CFS_RESUME_STEP") ?: "", getenv("SLURM_JOB_ID") ?: "") != 0)
@@ -156,8 +194,25 @@ int step_main(int argc, char **argv)
 			unsetenv("SLURM_NODELIST");
 			unsetenv("SLURM_JOB_NODELIST");
 		}
-		execute_real_srun(argv);
+		execute_real(argv);
 	}
 	print_error("srun: error: %s: %s\n", failed, strerror(errno));
 	return 2;
+}
+
+/* slurmd writes the file. Opening it for writing makes it one of the job's. */
+int step_broadcast_main(int argc, char **argv)
+{
+	const pid_t pid = fork();
+	int status;
+
+	if (!pid)
+		execute_real(argv);
+	if (pid <= 0 || waitpid(pid, &status, 0) < 0) {
+		print_error("sbcast: error: %s\n", strerror(errno));
+		return 1;
+	}
+	if (!status && argc > 2 && close(open(argv[argc - 1], O_WRONLY | O_NONBLOCK | O_CLOEXEC)))
+		close(open(argv[argc - 1], O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+	return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }

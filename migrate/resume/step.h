@@ -6,7 +6,8 @@
 #ifndef CFS_MIGRATE_RESUME_STEP_H
 #define CFS_MIGRATE_RESUME_STEP_H
 
-/* The main function of cfs when it is called as srun. */
+/* The main functions of cfs when it is called as srun, and as sbcast. */
 int step_main(int argc, char **argv);
+int step_broadcast_main(int argc, char **argv);
 
 #endif

@@ -89,6 +89,25 @@ has_said "*is stopped, because /cluster/w/input has changed*checkpoint stays*125
 finish node1 --with-changes
 has_said "*0 old new"
 
+step "so is a job that gets other standard input"
+for inputs in '<input|<job' '< <(echo a)|< <(echo b)'; do
+	new_job <<<'pause one; wc -l'
+	job+=" ${inputs%|*}" save_at node1 one
+	job+=" ${inputs#*|}" finish node2
+	has_said "*standard input has changed*125"
+	job+=" ${inputs%|*}" finish node2
+	has_said "0 1"
+done
+
+step "an older local input goes along, and is compared"
+user node1 'mkdir /tmp/cache; echo old >/tmp/cache/input'
+new_job <<<'cat /tmp/cache/input; pause one; cat /tmp/cache/input; pause two; cat /tmp/cache/input'
+save_at node1 one
+save_at node2 two
+user node1 'echo new >/tmp/cache/input'
+finish node1
+has_said "*is stopped, because /tmp/cache/input has changed*125*"
+
 step "after a crash, the files that the job made behind its checkpoint are out of its way"
 new_job <<<'mkdir /tmp/steps; echo 1 >/tmp/steps/log; pause one; mkdir /tmp/steps/2; echo 2 | tee -a /tmp/steps/{log,later}; pause two; cat /tmp/steps/l*'
 save_at node1 one

@@ -50,7 +50,7 @@ must_end() # NAME STATE OUTPUT-PATTERN
 eval "plain_$(declare -f slurm_configure)"
 slurm_configure()
 {
-	plain_slurm_configure "$1"
+	plain_slurm_configure "$@"
 	on "$1" sh -c 'printf "%s\n" AutoBasePath=true BasePath=/run/slurm/containers >/etc/slurm/job_container.conf
 		printf "%s\n" JobContainerType=job_container/tmpfs PrologFlags=Contain >>/etc/slurm/slurm.conf'
 }
@@ -64,18 +64,22 @@ submit staged '#!/bin/bash' "echo 0 | tee state /tmp/state /tmp/input >/tmp/todo
 	cfs run --resume sh -c 'cat /tmp/input; rm /tmp/todo; echo 1 | tee state >/tmp/state; $PAUSE; cat state /tmp/*'"
 submit heir '#!/bin/bash' "cfs run --resume sh -c 'echo start >>starts; $PAUSE; cat starts'" \
 	SLURM_ARRAY_JOB_ID="${jobs[private]}" SLURM_ARRAY_TASK_ID=7 SLURM_RESTART_COUNT=5 SLURM_STEP_NUM_TASKS=2
+submit steps "$WHOLE" "srun -o out.%s printenv SLURM_STEP_ID; sbcast ../input /tmp/sent; srun --label mkdir /tmp/ada /tmp/d
+	srun --label cp ../input /tmp/d/a; echo own >/tmp/d/b; $PAUSE; srun -o out.%s printenv SLURM_STEP_ID
+	cat out.* /tmp/sent /tmp/d/*; rmdir /tmp/ada"
+submit consumer '#!/bin/bash' "echo text | gzip >d.gz; cfs run --resume sh -c 'gunzip d.gz; $PAUSE; cat d'"
 reader="sh -c 'read word <../input; $PAUSE; echo \$word'; echo end"
 submit again '#!/bin/bash' "cfs run --resume=saved $reader"
 submit reused '#!/bin/bash' "cfs run --resume $reader"
 submit cancelled "$WHOLE" "trap 'echo cleaned' EXIT; $PAUSE"
-for name in private staged heir again reused; do hold $name; done
+for name in private staged heir steps consumer again reused; do hold $name; done
 
 step "cfs saved tells waiting jobs from abandoned ones"
 as_ada scancel "${jobs[again]}" "${jobs[reused]}"
 must_be "the states" "$(as_ada cfs saved private again reused | awk 'NR > 1 { print $2 }' | xargs)" "waiting stopped abandoned"
 must_fail "may still continue" as_ada sh -c 'cfs saved --remove private/cfs-resume-*'
 as_ada cfs saved --remove private
-for name in private staged heir; do as_ada scontrol release "${jobs[$name]}"; done
+for name in private staged heir steps consumer; do as_ada scontrol release "${jobs[$name]}"; done
 
 step "scancel runs the traps of a whole script"
 eventually 90 "the job waits" as_ada test -e cancelled/waits
@@ -98,6 +102,8 @@ must_be "the removed checkpoints" "$(as_ada cfs saved --remove reused | grep -c 
 step "the private /tmp goes along, reset files are put back, and inherited variables do not count"
 must_end private COMPLETED '1 3 2 0: 4'
 must_end staged COMPLETED '*undone later changes*0 1 0 1'
+must_end steps COMPLETED '0 3 old old own'
+must_end consumer COMPLETED text
 must_end heir COMPLETED start
 for node in node1 node2 node3; do on $node test ! -e /tmp/d; done
 

@@ -311,8 +311,19 @@ static void at_post_dump(struct source *s)
 	guest_ask(s->p.guest, JOB_LEAVE, NULL, -1, job_left, s);
 }
 
+/*
+ * Slurm looks only into the cgroups that it has made. It would not signal a tree in one below them, and could not remove them. So a
+ * checkpoint uses one only if it must freeze the tree, and only until CRIU has that.
+ */
+static bool needs_own_cgroup(const struct source *s)
+{
+	return s->p.kind != SOURCE_CHECKPOINT || s->from_inside;
+}
+
 static void stopped(struct source *s)
 {
+	if (s->p.kind == SOURCE_CHECKPOINT)
+		cgroup_leave(s->rec.cgroup); /* put_back() tries again, and logs a failure */
 	if (s->error)
 		source_feed(s, SOURCE_DUMP_FAILED);
 	if (s->criu)
@@ -439,7 +450,7 @@ static int make_room(struct source *s)
 	if (!r)
 		r = store_cpu_history(s);
 	if (!r)
-		r = cgroup_enter(s->rec.cgroup, &s->tree);
+		r = needs_own_cgroup(s) ? cgroup_enter(s->rec.cgroup, &s->tree) : tree_read(&s->tree, s->p.root);
 	if (!r && s->p.kind != SOURCE_CHECKPOINT)
 		r = source_send_open(s);
 	if (r)

@@ -70,6 +70,9 @@ eventually 10 "it runs again" user node2 "test ! -e saved/clean-end -a -s unit.o
 pid=$(on node2 pgrep -of '^sh -c trap')
 on node2 grep -qx "$pid" "$unit/cgroup.procs"
 must_be "its processors" "$(on node2 awk '/^Cpus_allowed_list/ { print $2 }' "/proc/$pid/status")" 0
+# Slurm would not see a job in a cgroup below its own, so a checkpoint must work without one.
+on node2 sh -c 'echo 0 >"$1/cgroup.max.descendants"' - "$unit"
+user node2 "cfs checkpoint $pid extra && rm -r extra"
 on node2 sh -c 'kill $(cat "$1/cgroup.procs") || true' - "$unit"
 ! wait $! || fail "the run has succeeded"
 user node2 "grep KillMode why && rm why"

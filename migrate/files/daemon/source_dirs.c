@@ -204,10 +204,18 @@ static void frozen(uv_work_t *work, int status)
 void source_dirs_await_commit(struct source *s)
 {
 	struct state *st = state_of(s);
+	int r;
 
 	/* A tree that moves itself is frozen already. */
 	if ((!st->dirs.has_database && !st->dirs.cut_watches) || s->from_inside)
 		return;
+	/* A checkpoint has no cgroup until it needs the freezer. */
+	r = s->p.kind == SOURCE_CHECKPOINT ? cgroup_enter(s->rec.cgroup, &s->tree) : 0;
+	if (r) {
+		source_fail(s, r, "cannot put the process into a cgroup to freeze it: %s",
+			    strerror(-r));
+		return;
+	}
 	st->work.data = s;
 	source_stage_hold(s);
 	uv_queue_work(s->svc->loop, &st->work, freeze_between_transactions, frozen);

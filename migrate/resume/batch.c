@@ -34,16 +34,16 @@ static int provide_srun(const struct resume_dir *d)
 
 	if (proc_exe(getpid(), self, sizeof(self)))
 		return -ENOENT;
-	mkdirat(d->fd, "bin", 0700);
-	unlinkat(d->fd, "bin/srun", 0);
-	unlinkat(d->fd, "bin/sbcast", 0);
-	if (symlinkat(self, d->fd, "bin/srun") || symlinkat(self, d->fd, "bin/sbcast") ||
-	    asprintf(&path, "%s/bin:%s", d->path, getenv("PATH") ?: "/usr/bin:/bin") < 0)
+	mkdirat(d->fd, "cfs-bin", 0700);
+	unlinkat(d->fd, "cfs-bin/srun", 0);
+	unlinkat(d->fd, "cfs-bin/sbcast", 0);
+	if (symlinkat(self, d->fd, "cfs-bin/srun") || symlinkat(self, d->fd, "cfs-bin/sbcast") ||
+	    asprintf(&path, "%s/cfs-bin:%s", d->path, getenv("PATH") ?: "/usr/bin:/bin") < 0)
 		return -errno;
 	setenv("CFS_RESUME_DIR", d->path, true);
 	setenv("CFS_RESUME_JOB", getenv("SLURM_JOB_ID") ?: "", true);
 	setenv("BASH_FUNC_srun%%",
-	       "() { PATH=\"${CFS_RESUME_DIR-/usr}/bin:$PATH\" command srun \"$@\"; }", false);
+	       "() { PATH=\"${CFS_RESUME_DIR-}/cfs-bin:$PATH\" command srun \"$@\"; }", false);
 	return setenv("PATH", path, true) ? -errno : 0;
 }
 

@@ -90,8 +90,8 @@ void resume_dir_start_over(struct resume_dir *d)
 {
 	static const char *const files[] = { "finished", "clean-end",	"outputs", "sizes",
 					     "stdin",	 "stdin.file",	"stdout",  "stdout.sent",
-					     "stderr",	 "stderr.sent", "job",	   "slurm_script",
-					     "bin",	 "made",	"old" };
+					     "stderr",	 "stderr.sent", "cfs-job", "slurm_script",
+					     "cfs-bin",	 "cfs-made",	"cfs-old" };
 
 	d->was_used = false;
 	resume_dir_discard_checkpoints(d);

@@ -147,7 +147,7 @@ static int add_substitute(struct restoring *s, const struct job_file *f, const c
  */
 static int use_old_version(struct restoring *s, const struct job_file *f)
 {
-	const char *partial = PATH_JOIN(s->watch->dir->path, "old/partial");
+	const char *partial = PATH_JOIN(s->watch->dir->path, "cfs-old/partial");
 	char path[2 * PATH_MAX];
 	int r;
 
@@ -155,8 +155,8 @@ static int use_old_version(struct restoring *s, const struct job_file *f)
 		return NO_COPY;
 	if (s->is_trial)
 		return 0;
-	snprintf(path, sizeof(path), "%s/old/%" PRIx64 "-%o/%s", s->watch->dir->path, f->saved.sum,
-		 f->saved.mode, basename(f->path));
+	snprintf(path, sizeof(path), "%s/cfs-old/%" PRIx64 "-%o/%s", s->watch->dir->path,
+		 f->saved.sum, f->saved.mode, basename(f->path));
 	make_parents(path);
 	unlink(partial);
 	r = write_file(s, f, partial, O_EXCL);
@@ -265,7 +265,8 @@ static int clear_away(struct restoring *s, const struct wire_pfile *now)
 
 	if ((geteuid() && now->uid != geteuid()) || is_open_elsewhere(now))
 		return TAKEN;
-	if (!made || !(made->flags & FILE_HAS_COPY))
+	if (!made || !(made->flags & FILE_HAS_COPY) ||
+	    nsec_to_timespec(now->ctime).tv_sec > s->watch->dir->last_write)
 		r = keep(s, now);
 	return !r && remove(now->path) ? -errno : r;
 }

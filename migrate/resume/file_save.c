@@ -92,6 +92,13 @@ static bool is_scratch(const char *path)
 	return false;
 }
 
+/* A job of root's must not replace the next node's settings and logs. */
+static bool belongs_to_node(const char *path)
+{
+	return path_is_within(path, "/etc") || path_is_within(path, "/run") ||
+	       (path_is_within(path, "/var") && !is_scratch(path));
+}
+
 /* The flags of F, which is NOW, for the new list. 0: it is left out. */
 static uint32_t classify(const struct saving *s, const struct job_file *f,
 			 const struct wire_pfile *now)
@@ -117,7 +124,7 @@ static uint32_t classify(const struct saving *s, const struct job_file *f,
 		return 0;
 	if (flags & REPORT_HELD || (flags && S_ISDIR(now->mode)))
 		return flags | FILE_LOCAL;
-	if (geteuid() && now->uid != geteuid())
+	if (geteuid() ? now->uid != geteuid() : belongs_to_node(f->path))
 		return 0;
 	if (flags & FILE_OWN || (flags && (f->flags & FILE_LOCAL || is_from_script(s, now))))
 		return flags | FILE_LOCAL;

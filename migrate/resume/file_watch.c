@@ -37,7 +37,7 @@ int file_watch_open(struct file_watch *w, const struct resume_dir *dir)
 	if (uname(&node) || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends))
 		return -errno;
 	*w = (struct file_watch){ dir, ends[0], .began_ns = clock_ns(CLOCK_REALTIME_COARSE) };
-	snprintf(w->journal, sizeof(w->journal), "made/%s", node.nodename);
+	snprintf(w->journal, sizeof(w->journal), "cfs-made/%s", node.nodename);
 	return ends[1];
 }
 
@@ -59,9 +59,9 @@ int file_watch_flush(struct file_watch *w, bool replaces)
 	w->journal_ms = monotonic_ms();
 	if (!len)
 		return w->journal_news.err;
-	mkdirat(w->dir->fd, "made", 0700);
+	mkdirat(w->dir->fd, "cfs-made", 0700);
 	if (replaces)
-		return file_replace(PATH_JOIN(w->dir->path, "made"), basename(w->journal),
+		return file_replace(PATH_JOIN(w->dir->path, "cfs-made"), basename(w->journal),
 				    w->journal_news.buf, len, 0600);
 	file = openat(w->dir->fd, w->journal, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
 	return file < 0 ? -errno :

@@ -69,7 +69,7 @@ struct resume_owner identity_owner(const char *dir)
 	struct resume_owner owner = { "" };
 	char text[160] = "", *rest;
 
-	text_file_read(PATH_JOIN(dir, "job"), text, sizeof(text));
+	text_file_read(PATH_JOIN(dir, "cfs-job"), text, sizeof(text));
 	owner.number = strtoull(text, &rest, 10);
 	owner.nr_restarts = strtoull(rest, &rest, 10);
 	owner.submitted = strtoull(rest, &rest, 10);
@@ -83,7 +83,7 @@ int identity_record(const struct resume_dir *d, const struct slurm_job *job)
 	const int len = snprintf(text, sizeof(text), "%" PRIu64 " %" PRIu64 " %" PRIu64 " %s\n",
 				 job->number, job->nr_restarts, job->submitted, job->id);
 
-	return file_replace(d->path, "job", text, (size_t)len, 0600);
+	return file_replace(d->path, "cfs-job", text, (size_t)len, 0600);
 }
 
 /* Slurm's numbers begin again, and a requeue gives a job a new time of submission. */

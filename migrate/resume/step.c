@@ -56,7 +56,7 @@ static bool expand(const struct step *s, const char *pattern, char ret_path[PATH
 /* Slurm's own count starts again in each run, and lacks the steps that run in place. */
 static void take_number(const char *dir, struct step *s)
 {
-	_cleanup_close_ int file = open(PATH_JOIN(dir, "bin/steps"),
+	_cleanup_close_ int file = open(PATH_JOIN(dir, "cfs-bin/steps"),
 					O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
 
 	if (write(file, "\n", 1) == 1)
@@ -114,7 +114,7 @@ static void await_processors(const char *dir, const struct step *s)
 {
 	const long all = MAX(strtol(getenv("SLURM_CPUS_ON_NODE") ?: "", NULL, 10), 1);
 	const long wanted = MIN(MAX(strtol(s->cpus ?: "", NULL, 10), 1), all);
-	const int opened = open(PATH_JOIN(dir, "bin/processors"), O_WRONLY | O_CREAT, 0600);
+	const int opened = open(PATH_JOIN(dir, "cfs-bin/processors"), O_WRONLY | O_CREAT, 0600);
 	const int file = fcntl(opened, F_DUPFD, SLOT_FD_MIN);
 
 	close(opened);

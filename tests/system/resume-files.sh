@@ -111,7 +111,7 @@ has_said "*is stopped, because /tmp/cache/input has changed*125*"
 step "after a crash, the files that the job made behind its checkpoint are out of its way"
 new_job <<<'mkdir /tmp/steps; echo 1 >/tmp/steps/log; pause one; mkdir /tmp/steps/2; echo 2 | tee -a /tmp/steps/{log,later}; pause two; cat /tmp/steps/l*'
 save_at node1 one
-must_be "the status" "$(interrupt node1 "--every 1h $job >out" 'grep -qs later saved/made/*' KILL)" 137
+must_be "the status" "$(interrupt node1 "--every 1h $job >out" 'grep -qs later saved/cfs-made/*' KILL)" 137
 eventually 10 "no process is left" is_gone node1
 user node1 'touch two.go /tmp/steps/foreign'
 finish node1

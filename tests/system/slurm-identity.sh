@@ -94,7 +94,7 @@ must_end again FAILED '*/cluster/ada/input has changed*remove that directory'
 step "a new job with an older job's id starts anew"
 old=${jobs[reused]} new=$((jobs[again] + 1))
 as_ada bash -ec "cd reused; rmdir waits; dir=\$(echo cfs-resume-*)
-	sed -i 's/^$old /$new /' \$dir/job; sed -i 's/-resume-$old-/-resume-$new-/' \$dir/command; mv \$dir \${dir/-$old-/-$new-}"
+	sed -i 's/^$old /$new /' \$dir/cfs-job; sed -i 's/-resume-$old-/-resume-$new-/' \$dir/command; mv \$dir \${dir/-$old-/-$new-}"
 submit reused '#!/bin/bash' "cfs run --resume $reader"
 must_end reused COMPLETED 'new end'
 must_be "the removed checkpoints" "$(as_ada cfs saved --remove reused | grep -c 'removed.*cfs-resume-old-')" 1

@@ -13,7 +13,7 @@ struct asking {
 	struct sample {
 		unsigned nr;
 		int64_t sent_ms;
-	} * samples; /* for each node */
+	} *samples; /* for each node */
 };
 
 static uint32_t if_up(void *ctx, size_t node)

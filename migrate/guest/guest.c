@@ -24,10 +24,12 @@
 #include "common/cleanup.h"
 #include "common/dir.h"
 #include "common/log.h"
+#include "common/net/netns.h"
 #include "common/proc.h"
 #include "migrate/guest/context.h"
 #include "migrate/guest/jobctl.h"
 #include "migrate/guest/guest.h"
+#include "migrate/net/job_link.h"
 #include "migrate/process/cgroup.h"
 #include "migrate/guest/confinement.h"
 #include "migrate/process/limits_v1.h"
@@ -394,6 +396,20 @@ void guest_load_record(struct guest *g)
 	}
 }
 
+/* A dying namespace loses its rules before its link, so a muted link would answer for a moment. */
+static void delete_link(const struct guest *g)
+{
+	_cleanup_close_ int ns = netns_is_other(g->job.root) ? netns_of(g->job.root) : -1;
+	struct job_link *link;
+
+	if (ns < 0 || job_link_open(ns, &link))
+		return;
+	if (link->is_muted)
+		job_link_delete(link);
+	else
+		job_link_close(link);
+}
+
 static void take_up(struct guest *g, int status, const struct job_packet *rep, int fd)
 {
 	char id[JOB_ID_MAX] = "", text[512];
@@ -414,6 +430,7 @@ static void take_up(struct guest *g, int status, const struct job_packet *rep, i
 	}
 	if (n != 7 || rep->args.hello.state == JOB_EMPTY || strcmp(id, g->job.id)) {
 		log_warn("migrate", "job %s is discarded: it was not complete when cfs-migrated ended", g->job.id);
+		delete_link(g);
 		guest_kill(g);
 		if (fd >= 0)
 			close(fd);

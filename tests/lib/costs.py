@@ -131,7 +131,8 @@ def ls_l(d, there):
 
 def ls_l_after_write(d, there):
     ls_l(d, there)
-    create(f"{there}/1", b"x")  # ls looks at the first one twice, and the name of a changed file is not lent at once.
+    # The first few may have come by their own look-ups, so that a write to them revokes no listing.
+    create(f"{there}/9", b"x")
     begin_anew(d)
     return cost_of_ls_l(d)
 

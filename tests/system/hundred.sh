@@ -30,6 +30,8 @@ all_read() # TEXT [DEAD-NODE]
 }
 
 step "$nodes nodes start"
+# Only nodes without replicas hang in the tree, and spreading would give each node some.
+export CFS_SPREAD=off
 lab up "$nodes"
 eventually 30 "all nodes are up" are_up "$nodes"
 eventually 30 "three replicas are in sync" copies_in_sync node1 3

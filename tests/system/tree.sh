@@ -17,6 +17,8 @@ sees_not_up() { [[ $(says "$1" "' '.join(n['name'] for n in s['nodes'] if n['sta
 quorum_is() { [[ $(says "$1" 's["quorum"]') == "$2" ]]; }
 serves() { [[ $(says node4 "[f['server'] for f in s['filesystems'] if f['name'] == '$2'][0]") == "$1" ]]; }
 
+# Only nodes without replicas hang in the tree, and spreading would give each node some.
+export CFS_SPREAD=off
 lab up 36
 eventually 20 "all nodes are up" sees_not_up node1 ""
 

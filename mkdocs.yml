@@ -38,6 +38,7 @@ nav:
       - Limits: limits.md
   - Administration:
       - Installation: install.md
+      - Your first cluster: first-cluster.md
       - Operations: operations.md
       - Emptying a node: draining.md
       - Large clusters: scaling.md

@@ -5,7 +5,7 @@
 # work as typed on node1 of three, and print what the page shows.
 # tests/lib/examples.py has the rules.
 # moved-shell.sh runs the example of docs/processes.md that needs a terminal, and snapshot-backups.sh the
-# page on snapshots, which needs restic.
+# page on snapshots, which needs restic. first-cluster.sh runs docs/first-cluster.md.
 . "$(dirname "$0")/../lib/functions.sh"
 . "$CFS_SRCDIR/tests/lib/s3.sh"
 requires_lab

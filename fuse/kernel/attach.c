@@ -15,6 +15,7 @@
 
 #include "common/cleanup.h"
 #include "common/log.h"
+#include "common/fuse_handle.h"
 #include "common/mounts.h"
 #include "fuse/kernel/anondev.h"
 #include "fuse/kernel/blkdev.h"
@@ -181,23 +182,14 @@ int attach_proc(const char *dir, char *path, size_t len, struct attach_device *d
 	return r;
 }
 
-/* What a handle of a FUSE inode consists of: the kernel's FILEID_INO64_GEN. */
-enum { HANDLE_TYPE = 0x81, HANDLE_WORDS = 3 };
-
 void attach_look(const char *dir, uint64_t ino, bool anew, struct statx *ret_st)
 {
-	const uint32_t id[HANDLE_WORDS] = { (uint32_t)(ino >> 32), (uint32_t)ino };
-	union {
-		struct file_handle h;
-		uint32_t room[sizeof(struct file_handle) / 4 + HANDLE_WORDS];
-	} u = { .h = { .handle_bytes = sizeof(id), .handle_type = HANDLE_TYPE } };
 	int fd;
 
 	*ret_st = (struct statx){ 0 };
-	memcpy(u.h.f_handle, id, sizeof(id));
 	if (unshare(CLONE_FS) < 0 || chdir(dir) < 0)
 		return;
-	fd = open_by_handle_at(AT_FDCWD, &u.h, O_PATH | O_CLOEXEC);
+	fd = fuse_handle_open(AT_FDCWD, ino);
 	if (fd >= 0) {
 		statx(fd, "", AT_EMPTY_PATH | (anew ? AT_STATX_FORCE_SYNC : AT_STATX_DONT_SYNC), STATX_SIZE, ret_st);
 		close(fd);

@@ -13,8 +13,12 @@
 
 #include "common/cleanup.h"
 #include "common/escape.h"
+#include "common/mounts.h"
 #include "common/text_file.h"
 #include "migrate/resume/batch.h"
+
+/* The short options of srun(1) that have no value. */
+#define SHORT_FLAGS "EHlOQsuvXZ"
 
 enum { SLOT_POLL_US = 200000, SLOT_FD_MIN = 100 };
 
@@ -160,6 +164,59 @@ static const char *execute(const struct step *s, char **command)
 	return *command;
 }
 
+/* Returns PATTERN, or a copy that has the step's number in place of %s and %J. */
+static char *fill_in_number(const struct step *s, char *pattern)
+{
+	char *filled = NULL;
+	size_t size;
+	FILE *out = strchr(pattern, '\\') ? NULL : open_memstream(&filled, &size);
+
+	for (const char *p = pattern; out && *p;) {
+		const int len = *p == '%' ? 1 + (int)strspn(p + 1, "0123456789") : 0;
+		const int width = len > 1 ? (int)MIN(strtol(p + 1, NULL, 10), 10) : 0;
+
+		if (len && p[len] == 's')
+			fprintf(out, "%0*ld", width, strtol(s->number, NULL, 10));
+		else if (len && p[len] == 'J')
+			fprintf(out, "%.*sj.%s", len, p, s->number);
+		else
+			fprintf(out, "%.*s", len + 1, p);
+		p += strnlen(p, (size_t)len + 1);
+	}
+	return out && !fclose(out) ? filled : pattern;
+}
+
+/* Does this option of srun(1) take the next word as its value? */
+static bool takes_next_word(const char *option)
+{
+	static const char without_value[] =
+		"bcast,compress,contiguous,disable-status,exact,exclusive,hold,immediate,"
+		"kill-on-bad-exit,label,multi-prog,nice,no-allocate,no-kill,overcommit,overlap,"
+		"oversubscribe,preserve-env,propagate,pty,quiet,quit-on-interrupt,resv-ports,"
+		"spread-job,test-only,unbuffered,use-min-nodes,verbose,whole,x11";
+
+	if (option[1] == '-')
+		return !strchr(option, '=') && !mounts_has_option(without_value, option + 2);
+	option += 1 + strspn(option + 1, SHORT_FLAGS);
+	return *option && !option[1] && !strchr("bIkK", *option);
+}
+
+/* Slurm counts from 0 in each run, so a real step would overwrite the output of an earlier one. */
+static void number_output_files(const struct step *s, char **argv)
+{
+	for (char **arg = argv + 1; *arg && **arg == '-' && strcmp(*arg, "--") != 0; arg++) {
+		const bool names_file =
+			(*arg)[1] == '-' ?
+				!strncmp(*arg, "--out", 5) || !strncmp(*arg, "--err", 5) :
+				strspn(*arg + 1 + strspn(*arg + 1, SHORT_FLAGS), "oe");
+
+		if (takes_next_word(*arg) && arg[1])
+			arg++;
+		if (names_file)
+			*arg = fill_in_number(s, *arg);
+	}
+}
+
 /* PATH may also lead to the directories of the jobs that have submitted this one. */
 static void execute_real(char **argv)
 {
@@ -194,6 +251,8 @@ int step_main(int argc, char **argv)
 			unsetenv("SLURM_NODELIST");
 			unsetenv("SLURM_JOB_NODELIST");
 		}
+		if (*s.number)
+			number_output_files(&s, argv);
 		execute_real(argv);
 	}
 	print_error("srun: error: %s: %s\n", failed, strerror(errno));

@@ -27,6 +27,7 @@
 #include "fuse/held.h"
 #include "fuse/restart/kept.h"
 #include "fuse/ops/settle.h"
+#include "fuse/ops/name_report.h"
 #include "fuse/ops/undo_tag.h"
 #include "fuse/startup.h"
 #include "fuse/delegation/tenure.h"
@@ -290,6 +291,8 @@ int serve(struct mount_conf *conf, int proc_fd, unsigned pid_bits)
 		r = start_procfs(d, proc_fd, pid_bits);
 	if (r == 0)
 		r = undo_tag_start(&d->mount);
+	if (r == 0)
+		name_report_start(&d->mount);
 	if (r == 0)
 		r = affinity_new(&d->loop, &d->affinity);
 	if (r < 0)

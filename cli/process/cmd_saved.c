@@ -41,9 +41,10 @@ static bool try_to_remove(struct args *a, const struct leftover *l)
 	if (r == -EBUSY && (is_wanted || l->state == LEFTOVER_RUNNING))
 		print_error("cfs saved: %s: its job is running: end that first\n", l->path);
 	else if (r == -EBUSY)
-		print_error("cfs saved: %s: Slurm may still continue job %s: cancel that, or add "
-			    "--force\n",
-			    l->path, l->job);
+		print_error("cfs saved: %s: %s job %s: cancel that job, or add --force\n", l->path,
+			    l->state == LEFTOVER_WAITING ? "Slurm still has" :
+							   "squeue does not tell whether Slurm has",
+			    l->job);
 	else if (r)
 		print_error("cfs saved: cannot remove %s: %s\n", l->path, strerror(-r));
 	a->has_failed |= r != 0;

@@ -10,6 +10,7 @@
 
 #include "cluster/client/confwatch.h"
 #include "fuse/coherence/lend.h"
+#include "fuse/ops/name_report.h"
 #include "fuse/ops/ops.h"
 #include "fuse/request/reply.h"
 #include "wire/fileop.h"
@@ -63,6 +64,7 @@ static void create_done(struct request *rq, int status, const void *rep_)
 	}
 	NAME_MADE(rq, rep);
 	if (rep->made) {
+		name_report(rq, FAN_CREATE, rq->parent, rq->name);
 		fuse_op_adopt_open(rq, &rep->attr);
 		return;
 	}
@@ -116,6 +118,12 @@ void fuse_op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t 
 	request_call(rq, MSG_create, done);
 }
 
+static void reply_made(struct request *rq, const struct wire_attr *attr)
+{
+	name_report(rq, FAN_CREATE, rq->parent, rq->name);
+	reply_entry(rq, attr);
+}
+
 static void mknod_done(struct request *rq, int status, const void *rep_)
 {
 	const struct msg_mknod_rep *rep = rep_;
@@ -128,7 +136,7 @@ static void mknod_done(struct request *rq, int status, const void *rep_)
 	/* A new directory whose names we are granted: all of them are known, none. */
 	if (S_ISDIR(rep->attr.mode) && (rep->tokens & TOKEN_NAMES))
 		cache_set_complete(rq->t->cache, rep->attr.ino, rq->stamp);
-	reply_entry(rq, &rep->attr);
+	reply_made(rq, &rep->attr);
 }
 
 void fuse_op_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t rdev)
@@ -158,7 +166,7 @@ static void symlink_done(struct request *rq, int status, const void *rep_)
 		return;
 	}
 	NAME_MADE(rq, rep);
-	reply_entry(rq, &rep->attr);
+	reply_made(rq, &rep->attr);
 }
 
 void fuse_op_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, const char *name)
@@ -187,7 +195,7 @@ static void link_done(struct request *rq, int status, const void *rep_)
 		return;
 	}
 	NAME_MADE(rq, rep);
-	reply_entry(rq, &rep->attr);
+	reply_made(rq, &rep->attr);
 }
 
 void fuse_op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char *name)

@@ -23,6 +23,7 @@
 #include "fuse/ops/atime.h"
 #include "fuse/ops/early.h"
 #include "fuse/ops/local_read.h"
+#include "fuse/ops/name_report.h"
 #include "fuse/ops/ops.h"
 #include "fuse/coherence/pages.h"
 #include "fuse/request/placement.h"
@@ -588,6 +589,7 @@ static void readlink_done(struct request *rq, const void *rep_)
 {
 	const struct msg_readlink_rep *rep = rep_;
 
+	name_report(rq, FAN_CLOSE_NOWRITE, rq->parent, "");
 	reply_readlink(rq, rep->target);
 }
 

@@ -6,6 +6,7 @@
 
 #include "cluster/config/times.h"
 #include "fuse/coherence/lend.h"
+#include "fuse/ops/name_report.h"
 #include "fuse/ops/ops.h"
 #include "fuse/request/reply.h"
 
@@ -31,6 +32,7 @@ static void name_gone(struct request *rq, uint64_t ino, const struct wire_attr *
 	cache_drop_attr(rq->t->cache, ino);
 	fuse_op_let_go(rq->t, ino); /* name_goes() may not have known it: others change the directory, too. */
 	correct_seen(rq, ino);
+	name_report(rq, FAN_DELETE, rq->parent, rq->name);
 	reply_err(rq, 0);
 }
 
@@ -177,8 +179,11 @@ static void rename_done(struct request *rq, int status, const void *rep_)
 		if (status == 0 && rep->replaced)
 			cache_drop_attr(c, rep->replaced);
 	}
-	if (status == 0)
+	if (status == 0) {
 		has_place(rq->t, rep->attr.ino, rq->new_parent, rq->new_name);
+		name_report(rq, m->flags & RENAME_EXCHANGE ? FAN_MOVED_TO : FAN_DELETE | FAN_CLOSE_NOWRITE, rq->parent, rq->name);
+		name_report(rq, FAN_MOVED_TO, rq->new_parent, rq->new_name);
+	}
 	if (status == 0 && rq->msg.rename.flags & RENAME_EXCHANGE) {
 		has_place(rq->t, rep->replaced, rq->parent, rq->name);
 	} else if (status == 0) {

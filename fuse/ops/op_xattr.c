@@ -11,6 +11,7 @@
 #include "common/log.h"
 #include "fs/inode/acl.h"
 #include "fs/inode/xattr.h"
+#include "fuse/ops/name_report.h"
 #include "fuse/ops/ops.h"
 #include "fuse/ops/removed.h"
 #include "fuse/ops/undo_xattr.h"
@@ -112,6 +113,8 @@ void fuse_op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t s
 
 	if (undo_xattr_get(req, ino, name, size))
 		return;
+	if (!fuse_req_ctx(req)->uid && !strcmp(name, NAME_REPORTS_XATTR))
+		name_report_start(mount_of(req));
 	if (!is_stored(req, name)) {
 		reply_raw_err(req, needs_level(name) ? status_if_absent(mount_of(req), name) : -EOPNOTSUPP);
 		return;

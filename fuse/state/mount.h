@@ -85,6 +85,10 @@ struct mount {
 	struct undo_job *undo_jobs;
 	bool (*undo_waits)(struct request *rq); /* true: it will be submitted or ended from there */
 	bool (*undo_repeats)(struct request *rq, int *status, const void *rep); /* true: it was sent again */
+	struct {
+		uint64_t look_ms; /* when it looks for such jobs again; 0: there is none */
+		uint64_t dev;	  /* 0: not known yet */
+	} names; /* for jobs that want reports (name_report.h) */
 	struct request *requests; /* all that exist, the oldest first */
 	uint64_t last_serial;	  /* of a request */
 	struct request *latest_request; /* of the kernel, until it is answered */

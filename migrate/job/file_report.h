@@ -42,6 +42,7 @@ enum {
 	/* The supervisor answers these two with one byte: 0 or an errno. */
 	REPORT_SAVE_BEGINS = 1 << 9, /* Has it asked for the checkpoint `path`? */
 	REPORT_SAVE_FILES = 1 << 10, /* The job is stopped. `id` is 1 if local files count. */
+	REPORT_BY_MOUNT = 1 << 11, /* CFS has reported this name, in order and without merging. */
 };
 
 struct file_report {

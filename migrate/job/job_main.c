@@ -198,7 +198,7 @@ static void do_hello(struct jobd *j)
 
 static void serve_exit(struct jobd *j)
 {
-	if (!j->exit_awaited || !j->exited || j->pair.term || j->state != JOB_RUNNING)
+	if (!j->exit_awaited || !j->exited || j->pair.term || j->state != JOB_RUNNING || supervisor_is_behind(j))
 		return;
 	reply_begin(j);
 	j->out.op = JOB_AWAIT_EXIT;
@@ -472,7 +472,7 @@ static void drain_signals(struct jobd *j)
 static void run(struct jobd *j)
 {
 	while (!is_over(j) && !lease_has_expired(j)) {
-		const int timeout_ms = j->ended_at || j->private.nr_mounts || j->lease_until || (j->parent.pid && j->parent.is_dismissed) ? 1000 : -1;
+		const int timeout_ms = j->ended_at || j->supervisor >= 0 || j->private.nr_mounts || j->lease_until || (j->parent.pid && j->parent.is_dismissed) ? 1000 : -1;
 		struct pollfd p[] = {
 			{ .fd = j->listener, .events = POLLIN },
 			{ .fd = j->sigfd, .events = POLLIN },
@@ -501,7 +501,7 @@ static void run(struct jobd *j)
 			drain_signals(j);
 		if (p[8].revents)
 			job_pages_ended(TAKE_FD(j->pages_guard), &j->relay);
-		if (p[10].revents || p[11].revents)
+		if (p[10].revents || p[11].revents || j->supervisor >= 0)
 			job_written_update(&j->pair.written);
 		streams_pull(j, &j->relay.out);
 		streams_pull(j, &j->relay.err);

@@ -42,6 +42,11 @@ short supervisor_events(const struct jobd *j)
 	return j->reports.len ? POLLIN | POLLOUT : POLLIN;
 }
 
+bool supervisor_is_behind(const struct jobd *j)
+{
+	return j->supervisor >= 0 && (!j->has_last_reports || j->reports.len);
+}
+
 static void pass_answer(struct jobd *j, int status)
 {
 	if (!j->awaits_answer)
@@ -61,9 +66,10 @@ void supervisor_serve(struct jobd *j)
 
 	if (j->supervisor < 0)
 		return;
-	/* The supervisor must have the last reports before the exit status. */
-	if (j->exited)
-		job_written_update(&j->pair.written);
+	if (j->exited && !j->has_last_reports) {
+		job_written_drain(&j->pair.written);
+		j->has_last_reports = true;
+	}
 	len = queue->len ? send(j->supervisor, queue->buf, queue->len, MSG_DONTWAIT) : 0;
 	if (len > 0)
 		memmove(queue->buf, queue->buf + len, queue->len -= (size_t)len);

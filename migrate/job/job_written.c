@@ -103,9 +103,10 @@ static void report(struct job_written *w, struct file_report r)
 }
 
 /* The event is about NAME in the directory FD, or without a name about FD. */
-static void report_event(struct job_written *w, uint64_t mask, int fd, const char *name)
+static void report_event(struct job_written *w, uint32_t source, uint64_t mask, int fd,
+			 const char *name)
 {
-	const uint32_t flags = (mask & FAN_CLOSE_NOWRITE ? REPORT_READ : 0) |
+	const uint32_t flags = source | (mask & FAN_CLOSE_NOWRITE ? REPORT_READ : 0) |
 			       (mask & FAN_CLOSE_WRITE ? REPORT_WRITTEN : 0) |
 			       (mask & FAN_CREATE ? REPORT_CREATED : 0) |
 			       (mask & FAN_MOVED_TO ? REPORT_RENAMED : 0) |
@@ -149,7 +150,7 @@ static void add_name(struct job_written *w, uint64_t mask, struct fanotify_event
 		dir = open_by_handle_at(mount, handle, O_PATH | O_CLOEXEC);
 		if (!is_below_mount(dir, w->filesystems[i].dir))
 			continue;
-		report_event(w, mask, dir, name);
+		report_event(w, 0, mask, dir, name);
 		if (mask & (FAN_CREATE | FAN_MOVED_TO))
 			add(w, dir, name, O_NOFOLLOW);
 		return;
@@ -171,10 +172,8 @@ static void take_event(struct job_written *w, int group, char *event)
 	struct fanotify_event_metadata e;
 
 	memcpy(&e, event, sizeof(e)); /* Events with names are aligned to only four bytes. */
-	if (e.mask & FAN_Q_OVERFLOW)
-		report(w, (struct file_report){ REPORT_FAILED, EOVERFLOW, "" });
-	else if (e.pid > 1 && e.fd >= 0)
-		report_event(w, e.mask, e.fd, NULL);
+	if (e.pid > 1 && e.fd >= 0)
+		report_event(w, 0, e.mask, e.fd, NULL);
 	if (e.mask & FAN_Q_OVERFLOW && group == w->contents)
 		w->error = -EOVERFLOW;
 	else if (e.pid > 1 && e.mask & FAN_CLOSE_WRITE && !is_on_fuse(w, e.fd))
@@ -200,10 +199,24 @@ static void read_events(struct job_written *w, int group, int nr_reads)
 	}
 }
 
+static void take_cluster_name(void *w, const struct name_report *r, int fd)
+{
+	report_event(w, *r->name ? REPORT_BY_MOUNT : 0, r->event, fd, *r->name ? r->name : NULL);
+}
+
+static void read_cluster_names(struct job_written *w, bool is_urgent)
+{
+	const int r = job_names_read(&w->cluster, is_urgent, take_cluster_name, w);
+
+	if (r)
+		report(w, (struct file_report){ REPORT_FAILED, (uint64_t)-r, "" });
+}
+
 void job_written_update(struct job_written *w)
 {
 	read_events(w, w->contents, READS_PER_UPDATE);
 	read_events(w, w->names, READS_PER_UPDATE);
+	read_cluster_names(w, false);
 }
 
 /* Each read takes at least one event. */
@@ -219,6 +232,7 @@ void job_written_drain(struct job_written *w)
 {
 	drain_group(w, w->contents);
 	drain_group(w, w->names);
+	read_cluster_names(w, true);
 }
 
 /* ---- marks ---- */
@@ -283,6 +297,8 @@ static int watch_mounts(struct job_written *w)
 			watch_names(w, e);
 		else if (errno == ENOSPC || errno == ENOMEM)
 			r = -errno;
+		if (!r && w->reports && mounts_is_files(e->type, e->source))
+			r = job_names_watch(&w->cluster, e->dir);
 	}
 	qsort(w->filesystems, w->nr_filesystems, sizeof(*w->filesystems), innermost_first);
 	return r;
@@ -328,6 +344,7 @@ void job_written_release(struct job_written *w)
 {
 	cleanup_close_p(&w->contents);
 	cleanup_close_p(&w->names);
+	job_names_release(&w->cluster);
 	for (size_t i = 0; i < w->nr_files; i++)
 		close(w->files[i].fd);
 	for (size_t i = 0; i < w->nr_filesystems; i++)

@@ -12,6 +12,7 @@
 #include <stddef.h>
 #include <sys/types.h>
 
+#include "migrate/job/job_names.h"
 #include "wire/codec.h"
 
 enum { WRITTEN_FILES_MAX = 256, WRITTEN_FILESYSTEMS_MAX = 64 };
@@ -19,6 +20,7 @@ enum { WRITTEN_FILES_MAX = 256, WRITTEN_FILESYSTEMS_MAX = 64 };
 /* Starts as JOB_WRITTEN_NONE. */
 struct job_written {
 	int contents, names; /* fanotify groups; -1: none */
+	struct job_names cluster; /* only with `reports` */
 	int error; /* -errno: the list is incomplete */
 	struct wire_writer *reports; /* NULL: nobody wants any */
 	bool keeps_no_list, has_lost_reports;
@@ -36,13 +38,13 @@ struct job_written {
 	} filesystems[WRITTEN_FILESYSTEMS_MAX];
 };
 
-#define JOB_WRITTEN_NONE ((struct job_written){ .contents = -1, .names = -1 })
+#define JOB_WRITTEN_NONE ((struct job_written){ .contents = -1, .names = -1, .cluster.file = -1 })
 
 /* Begins to watch, or adds the mounts that are new. */
 void job_written_watch(struct job_written *w, const char *ignored);
 /* Stops watching, and forgets the files. */
 void job_written_release(struct job_written *w);
-/* Reads the events of both groups. */
+/* Reads the events of both groups, and the reports of the mounts. */
 void job_written_update(struct job_written *w);
 /* The same for all events that are waiting now, however many they are. */
 void job_written_drain(struct job_written *w);

@@ -44,7 +44,7 @@ struct jobd {
 	struct wire_writer reports; /* that it has not got yet */
 	unsigned nr_questions; /* that it has not answered yet */
 	uint32_t question_seq;
-	bool awaits_answer;
+	bool awaits_answer, has_last_reports;
 	struct job_pair pair;
 	struct relay relay;
 	int layers; /* -1: the job has not moved */
@@ -123,6 +123,8 @@ void supervisor_ask(struct jobd *j, int fd);
 /* For poll(2). */
 short supervisor_events(const struct jobd *j);
 void supervisor_serve(struct jobd *j);
+/* The supervisor must have the last reports before the exit status. */
+bool supervisor_is_behind(const struct jobd *j);
 
 /* ---- job_signals.c ---- */
 

@@ -91,7 +91,7 @@ void resume_dir_start_over(struct resume_dir *d)
 	static const char *const files[] = { "finished", "clean-end",	"outputs", "sizes",
 					     "stdin",	 "stdin.file",	"stdout",  "stdout.sent",
 					     "stderr",	 "stderr.sent", "cfs-job", "slurm_script",
-					     "cfs-bin",	 "cfs-made",	"cfs-old" };
+					     "cfs-bin",	 "cfs-made",	"cfs-old", "cfs-dirs" };
 
 	d->was_used = false;
 	resume_dir_discard_checkpoints(d);

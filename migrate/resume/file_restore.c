@@ -59,9 +59,9 @@ static enum difference compare(const struct job_file *f, const struct wire_pfile
 	return now->size == old->size ? SAME : GROWN;
 }
 
-static bool is_from_script(const struct restoring *s, const struct wire_pfile *now)
+static bool is_same_inode(const struct wire_pfile *a, const struct wire_pfile *b)
 {
-	return s->conf->script_began_ns && now->ctime >= s->conf->script_began_ns;
+	return a->ino == b->ino && a->btime == b->btime;
 }
 
 /* The journal's row for NOW, if an earlier run on this node has made that very file. */
@@ -69,44 +69,60 @@ static const struct job_file *made_earlier(const struct restoring *s, const stru
 {
 	const struct job_file *f = file_table_find(&s->journal, now->path);
 
-	return f && f->saved.ino == now->ino && f->saved.btime == now->btime ? f : NULL;
+	return f && is_same_inode(&f->saved, now) ? f : NULL;
 }
 
 /* ---- putting back ---- */
 
-static void make_parents(const char *path)
+static int find_kept_path(struct restoring *s, const struct wire_pfile *now,
+			  char ret_path[PATH_MAX])
 {
-	char dir[PATH_MAX];
-
-	snprintf(dir, sizeof(dir), "%s", path);
-	for (char *slash = dir; (slash = strchr(slash + 1, '/')); *slash = '/') {
-		*slash = 0;
-		mkdir(dir, 0777);
-	}
-}
-
-/* Copies a file that is about to be replaced or removed. */
-static int keep(struct restoring *s, const struct wire_pfile *now)
-{
-	_cleanup_close_ int file = -1, copy = -1;
-	const char *path;
-
-	if (!S_ISREG(now->mode) || !now->size)
-		return 0;
 	if (!s->nr_kept++) {
 		s->first_kept = now->path;
 		snprintf(s->kept_dir, sizeof(s->kept_dir), "%s.newer-XXXXXX", s->watch->dir->path);
 		if (!mkdtemp(s->kept_dir))
 			return -errno;
 	}
-	path = PATH_JOIN(s->kept_dir, now->path + 1);
-	make_parents(path);
+	job_file_make_parents(path_join_into(ret_path, s->kept_dir, now->path + 1));
+	return 0;
+}
+
+/* Copies a file that is about to be replaced or removed. */
+static int keep(struct restoring *s, const struct wire_pfile *now)
+{
+	_cleanup_close_ int file = -1, copy = -1;
+	char path[PATH_MAX];
+	int r;
+
+	if (!S_ISREG(now->mode) || !now->size)
+		return 0;
+	r = find_kept_path(s, now, path);
+	if (r)
+		return r;
 	file = open(now->path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 	return file < 0 ? -errno :
 			  replace_keep(file, 0,
 				       (struct kept_copy){ AT_FDCWD, path,
 							   PATH_JOIN(s->kept_dir, ".partial") },
 				       &copy);
+}
+
+/* Frees a name in the cluster, and keeps what it leads to. */
+static int set_aside(struct restoring *s, const struct wire_pfile *now)
+{
+	char path[PATH_MAX];
+	int r;
+
+	if (!now->mode || (S_ISREG(now->mode) && !now->size && !unlink(now->path)) ||
+	    (S_ISDIR(now->mode) && !rmdir(now->path)))
+		return 0;
+	r = find_kept_path(s, now, path);
+	if (r || !rename(now->path, path))
+		return r;
+	if (S_ISDIR(now->mode))
+		return CHANGED;
+	r = S_ISLNK(now->mode) && symlink(now->link, path) ? -errno : keep(s, now);
+	return !r && unlink(now->path) ? -errno : r;
 }
 
 static int set_attributes(const char *path, const struct wire_pfile *v)
@@ -137,6 +153,21 @@ static int write_file(const struct restoring *s, const struct job_file *f, const
 	return set_attributes(path, &f->saved);
 }
 
+static int create(const struct restoring *s, const struct job_file *f)
+{
+	const struct wire_pfile *v = &f->saved;
+
+	if (S_ISDIR(v->mode))
+		return mkdir(f->path, 0700) ? -errno : 0;
+	if (S_ISREG(v->mode) && *v->link)
+		return link(v->link, f->path) ? -errno : 0;
+	if (S_ISREG(v->mode))
+		return write_file(s, f, f->path, O_EXCL);
+	if (S_ISLNK(v->mode) ? symlink(v->link, f->path) : mkfifo(f->path, 0600))
+		return -errno;
+	return set_attributes(f->path, v);
+}
+
 static int add_substitute(struct restoring *s, const struct job_file *f, const char *path)
 {
 	file_report_put(&s->substitutes, (struct file_report){ .path = f->path });
@@ -157,7 +188,7 @@ static int use_old_version(struct restoring *s, const struct job_file *f)
 		return 0;
 	snprintf(path, sizeof(path), "%s/cfs-old/%" PRIx64 "-%o/%s", s->watch->dir->path,
 		 f->saved.sum, f->saved.mode, basename(f->path));
-	make_parents(path);
+	job_file_make_parents(path);
 	unlink(partial);
 	r = write_file(s, f, partial, O_EXCL);
 	if (!r && renameat2(AT_FDCWD, partial, AT_FDCWD, path, RENAME_NOREPLACE) && errno != EEXIST)
@@ -168,10 +199,10 @@ static int use_old_version(struct restoring *s, const struct job_file *f)
 /* The job may never need F again, so it is stopped only when one of REPORTS comes. */
 static int forbid(struct restoring *s, const struct job_file *f, uint32_t reports)
 {
-	struct job_file *watched = file_table_add(&s->watch->used, f->path);
+	struct job_file *watched = s->is_trial ? NULL : file_table_add(&s->watch->used, f->path);
 
 	if (!watched)
-		return -ENOMEM;
+		return s->is_trial ? 0 : -ENOMEM;
 	watched->forbidden = reports;
 	if (reports & REPORT_WRITTEN)
 		s->first_outdated = s->first_outdated ?: f->path;
@@ -195,29 +226,56 @@ static int restore_held(struct restoring *s, const struct job_file *f, const str
 static int restore_written(struct restoring *s, const struct job_file *f,
 			   const struct wire_pfile *now)
 {
-	const bool is_by_others = now->mode && s->conf->script_began_ns && !is_from_script(s, now);
+	const bool is_by_others = now->mode && s->conf->script_began_ns &&
+				  !job_file_is_from_script(now, s->conf->script_began_ns);
+	int r;
 
-	if (is_by_others || !(f->flags & FILE_HAS_COPY) || (now->mode && !S_ISREG(now->mode)))
+	if (is_by_others || (S_ISREG(f->saved.mode) && !(f->flags & FILE_HAS_COPY)))
 		return CHANGED;
 	if (s->is_trial)
 		return 0;
-	make_parents(f->path);
-	return keep(s, now) ?: write_file(s, f, f->path, O_TRUNC);
+	job_file_make_parents(f->path);
+	/* The script may have the file open. But its other names must keep their contents. */
+	if (S_ISREG(f->saved.mode) && S_ISREG(now->mode) &&
+	    (now->nlink == 1 || now->ino == f->saved.ino))
+		return keep(s, now) ?: write_file(s, f, f->path, O_TRUNC);
+	r = set_aside(s, now) ?: create(s, f);
+	if (!r && S_ISDIR(f->saved.mode) && chmod(f->path, (f->saved.mode & 07777) | S_IRWXU))
+		return -errno;
+	return r;
+}
+
+static bool may_be_removed_by_script(const struct restoring *s, const char *path)
+{
+	struct private_version v;
+	char dir[PATH_MAX];
+
+	for (snprintf(dir, sizeof(dir), "%s", path); job_file_go_up(dir);)
+		if (!job_file_stat(dir, &v))
+			return job_file_is_from_script(&v.f, s->conf->script_began_ns);
+	return false;
 }
 
 static int check_closed(struct restoring *s, const struct job_file *f, const struct wire_pfile *now,
 			enum difference d)
 {
-	const bool by_script = is_from_script(s, now);
+	const bool by_script = job_file_is_from_script(now, s->conf->script_began_ns);
 
-	if (d == SAME || !s->conf->checks_closed || S_ISDIR(f->saved.mode))
+	if (d == SAME || !s->conf->checks_closed ||
+	    (S_ISDIR(f->saved.mode) && !(f->flags & FILE_OWN)) || (!f->saved.mode && !by_script))
 		return 0;
+	if (!f->saved.mode && f->flags & REPORT_REMOVED && !job_file_is_local(f->path))
+		return s->is_trial ? 0 : set_aside(s, now);
 	if (!f->saved.mode)
-		return by_script ? forbid(s, f, REPORT_READ | REPORT_HELD) : 0;
+		return forbid(s, f, REPORT_READ | REPORT_HELD);
 	/* The job may have done that itself, after its checkpoint (closed_files.h). */
-	if (!s->conf->ended_cleanly && !by_script && f->flags & FILE_OWN &&
+	if (!s->conf->ended_cleanly && !by_script && f->flags & FILE_OWN && now->mode &&
 	    nsec_to_timespec(now->ctime).tv_sec <= s->watch->dir->last_write)
 		return 0;
+	if (!s->conf->ended_cleanly && f->flags & FILE_OWN && !now->mode &&
+	    S_ISREG(f->saved.mode) && !(f->flags & FILE_HAS_COPY) &&
+	    !may_be_removed_by_script(s, f->path))
+		return forbid(s, f, REPORT_READ | REPORT_HELD);
 	if (f->flags & FILE_OWN && d == GROWN)
 		return f->flags & REPORT_READ ? forbid(s, f, REPORT_READ | REPORT_HELD) : 0;
 	if (f->flags & FILE_OWN)
@@ -234,13 +292,18 @@ static int restore_shared(struct restoring *s, const struct job_file *f,
 			  const struct wire_pfile *now)
 {
 	enum difference d;
+	int r;
 
 	if (f->flags & REPORT_HELD_WRITABLE)
 		return 0;
 	d = compare(f, now);
-	return check_closed(s, f, now, d)     ?:
-		       f->flags & REPORT_HELD ? restore_held(s, f, now, d) :
-						0;
+	r = check_closed(s, f, now, d);
+	if (r || !(f->flags & REPORT_HELD))
+		return r;
+	/* The job's working directory is back, but with another inode number. */
+	if (d != SAME && S_ISDIR(f->saved.mode) && f->flags & FILE_OWN && s->conf->checks_closed)
+		return s->is_trial ? 0 : add_substitute(s, f, f->path);
+	return restore_held(s, f, now, d);
 }
 
 /* ---- local files ---- */
@@ -279,26 +342,12 @@ static int remove_outdated(struct restoring *s, const struct job_file *f,
 	int r;
 
 	if (!now->mode || (wanted && wanted->saved.mode) ||
-	    (!made_earlier(s, now) && !(wanted && is_from_script(s, now))) ||
+	    (!made_earlier(s, now) &&
+	     !(wanted && job_file_is_from_script(now, s->conf->script_began_ns))) ||
 	    !job_file_is_local(f->path))
 		return 0;
 	r = clear_away(s, now);
 	return r == TAKEN || r == -ENOTEMPTY ? 0 : r;
-}
-
-static int create(const struct restoring *s, const struct job_file *f)
-{
-	const struct wire_pfile *v = &f->saved;
-
-	if (S_ISDIR(v->mode))
-		return mkdir(f->path, 0700) ? -errno : 0;
-	if (S_ISREG(v->mode) && *v->link)
-		return link(v->link, f->path) ? -errno : 0;
-	if (S_ISREG(v->mode))
-		return write_file(s, f, f->path, O_EXCL);
-	if (S_ISLNK(v->mode) ? symlink(v->link, f->path) : mkfifo(f->path, 0600))
-		return -errno;
-	return set_attributes(f->path, v);
 }
 
 static bool is_in_place(const struct job_file *f, const struct wire_pfile *now)
@@ -325,10 +374,20 @@ static int claim(struct restoring *s, const struct job_file *f)
 	return 0;
 }
 
+/* Was the job at rest when NOW changed? The batch script does not count. */
+static bool is_changed_by_others(const struct restoring *s, const struct job_file *f,
+				 const struct wire_pfile *now)
+{
+	return now->mode && !job_file_is_from_script(now, s->conf->script_began_ns) &&
+	       ((s->conf->ended_cleanly && is_same_inode(&f->saved, now)) ||
+		nsec_to_timespec(now->ctime).tv_sec > s->watch->dir->last_write);
+}
+
 static int restore_local(struct restoring *s, const struct job_file *f,
 			 const struct wire_pfile *now)
 {
-	const bool is_ours = f->flags & FILE_OWN || made_earlier(s, now) || is_from_script(s, now);
+	const bool is_ours = f->flags & FILE_OWN || made_earlier(s, now) ||
+			     job_file_is_from_script(now, s->conf->script_began_ns);
 	int r;
 
 	/* Another user can take any name in /tmp. */
@@ -343,6 +402,9 @@ static int restore_local(struct restoring *s, const struct job_file *f,
 			r = is_ours ? set_attributes(f->path, &f->saved) : 0;
 		return !r && made_earlier(s, now) ? claim(s, f) : r;
 	}
+	/* Then it is the file of another job in the same directory. */
+	if (f->flags & FILE_BY_DATE && is_changed_by_others(s, f, now))
+		return is_same_inode(&f->saved, now) ? 0 : TAKEN;
 	if (S_ISREG(f->saved.mode) && !*f->saved.link && !(f->flags & FILE_HAS_COPY))
 		return NO_COPY;
 	if (now->mode && !(f->flags & FILE_OWN) && s->conf->is_other_job && s->conf->checks_closed)

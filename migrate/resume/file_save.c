@@ -69,15 +69,11 @@ static int merge_news(struct saving *s)
 			r = -ENOMEM;
 		}
 		f->news &= ~(uint32_t)(REPORT_HELD | REPORT_HELD_WRITABLE);
-		if (f->news & FILE_OWN && !f->forbidden && lstat(f->path, &st) && errno == ENOENT)
+		if (f->news & FILE_OWN && !(f->news & REPORT_REMOVED) && !f->forbidden &&
+		    lstat(f->path, &st) && errno == ENOENT)
 			file_table_remove(&s->watch->used, f);
 	}
 	return r;
-}
-
-static bool is_from_script(const struct saving *s, const struct wire_pfile *v)
-{
-	return s->conf->script_began_ns && v->ctime >= s->conf->script_began_ns;
 }
 
 /* Is PATH below a directory that all users share, such as /tmp? */
@@ -99,6 +95,21 @@ static bool belongs_to_node(const char *path)
 	       (path_is_within(path, "/var") && !is_scratch(path));
 }
 
+/* REPORT_REMOVED if the job has removed a file of that name which it had not made. */
+static uint32_t removal_of(const struct job_file *f)
+{
+	return (f->flags | (f->flags & (REPORT_CREATED | REPORT_RENAMED) ? 0 : f->news)) &
+	       REPORT_REMOVED;
+}
+
+/* Of the cluster's closed files, these are compared at a restart. */
+static bool is_compared(const struct job_file *f, uint32_t flags, const struct wire_pfile *now)
+{
+	return flags && !path_is_cache(f->path) &&
+	       (S_ISREG(now->mode) || S_ISLNK(now->mode) ||
+		(S_ISDIR(now->mode) && flags & FILE_OWN));
+}
+
 /* The flags of F, which is NOW, for the new list. 0: it is left out. */
 static uint32_t classify(const struct saving *s, const struct job_file *f,
 			 const struct wire_pfile *now)
@@ -110,15 +121,17 @@ static uint32_t classify(const struct saving *s, const struct job_file *f,
 	if (flags & REPORT_WRITTEN &&
 	    now->ctime + (is_local ? 0 : CLOCK_SLACK_NS) < s->watch->began_ns)
 		flags = (flags ^ REPORT_WRITTEN) | REPORT_READ;
-	flags |= f->flags & (REPORT_READ | REPORT_WRITTEN | REPORT_CREATED | REPORT_RENAMED);
+	flags |= f->flags &
+		 (REPORT_READ | REPORT_WRITTEN | REPORT_CREATED | REPORT_RENAMED | FILE_BY_DATE);
 	if (flags & REPORT_HELD)
 		flags |= flags & REPORT_HELD_WRITABLE ? REPORT_WRITTEN : REPORT_READ;
+	if (flags & REPORT_WRITTEN)
+		flags &= ~(uint32_t)FILE_BY_DATE;
 	if (!is_local && s->conf->excluded && path_is_within(f->path, s->conf->excluded))
 		return 0;
 	if (!is_local)
-		return flags & REPORT_HELD || (S_ISREG(now->mode) && !path_is_cache(f->path)) ?
-			       flags :
-			       0;
+		return flags & REPORT_HELD || is_compared(f, flags, now) ? flags | removal_of(f) :
+									   0;
 	if (!s->conf->saves_local || S_ISSOCK(now->mode) || S_ISCHR(now->mode) ||
 	    S_ISBLK(now->mode))
 		return 0;
@@ -126,7 +139,8 @@ static uint32_t classify(const struct saving *s, const struct job_file *f,
 		return flags | FILE_LOCAL;
 	if (geteuid() ? now->uid != geteuid() : belongs_to_node(f->path))
 		return 0;
-	if (flags & FILE_OWN || (flags && (f->flags & FILE_LOCAL || is_from_script(s, now))))
+	if (flags & FILE_OWN || (flags && (f->flags & FILE_LOCAL ||
+					   job_file_is_from_script(now, s->conf->script_began_ns))))
 		return flags | FILE_LOCAL;
 	/* An earlier job may have staged this input. One that does not fit must be on every node.
 	 */
@@ -188,7 +202,8 @@ static bool wants_sum(struct saving *s, const struct job_file *row)
 		return true;
 	if (s->conf->is_whole_script)
 		return false;
-	return (!(row->flags & FILE_OWN) && is_from_script(s, &row->saved)) ||
+	return (!(row->flags & FILE_OWN) &&
+		job_file_is_from_script(&row->saved, s->conf->script_began_ns)) ||
 	       spend(&s->summed, row->saved.size);
 }
 
@@ -268,9 +283,12 @@ static int save_contents(struct saving *s, const struct job_file *old, struct jo
 /* A line of the batch script could bring back an input that the job has consumed. */
 static int save_absence(struct saving *s, const struct job_file *f)
 {
-	if (s->conf->is_whole_script || (f->flags | f->news) & FILE_OWN)
+	const uint32_t removal = removal_of(f);
+
+	if (s->conf->is_whole_script || (!removal && (f->flags | f->news) & FILE_OWN) ||
+	    (s->conf->excluded && path_is_within(f->path, s->conf->excluded)))
 		return 0;
-	return job_file_put(&s->list, &(struct job_file){ { f->path }, .flags = REPORT_REMOVED });
+	return job_file_put(&s->list, &(struct job_file){ { f->path }, .flags = removal });
 }
 
 static int save_file(struct saving *s, const struct job_file *f)

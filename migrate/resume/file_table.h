@@ -21,13 +21,16 @@ enum {
 	FILE_HAS_SUM = 1 << 17,
 	FILE_IN_PACK = 1 << 18, /* `copy` is its offset there */
 	FILE_HAS_OWN_COPY = 1 << 19, /* `copy` is the number in that file's name */
+	FILE_BY_DATE = 1 << 20, /* Only its date says that it is the job's. */
 	FILE_HAS_COPY = FILE_IN_PACK | FILE_HAS_OWN_COPY,
 	/* The job has changed it, or may have. */
 	FILE_OWN = REPORT_WRITTEN | REPORT_CREATED | REPORT_RENAMED | REPORT_HELD_WRITABLE,
 };
 
 struct job_file {
-	/* As it was saved. Mode 0: it was gone. A regular file's `link` is an earlier name of it.
+	/*
+	 * As it was saved. Mode 0: it was gone, and REPORT_REMOVED says that the job has removed
+	 * it. A regular file's `link` is an earlier name of it.
 	 */
 	struct wire_pfile saved;
 	struct wire_blob xattrs;
@@ -81,8 +84,15 @@ static inline int job_file_stat(const char *path, struct private_version *ret)
 	return private_stat(AT_FDCWD, path, path, ret);
 }
 
+/* Has the batch script changed V in this run, which began at BEGAN_NS? 0: that is not known. */
+static inline bool job_file_is_from_script(const struct wire_pfile *v, uint64_t began_ns)
+{
+	return began_ns && v->ctime >= began_ns;
+}
+
 bool job_file_is_local(const char *path);
 /* Cuts the last name off PATH. False, with PATH unchanged, if only "/" would be left. */
 bool job_file_go_up(char *path);
+void job_file_make_parents(const char *path);
 
 #endif

@@ -104,19 +104,53 @@ static void note_name(struct file_watch *w, const char *path)
 		file_watch_journal(w, &v.f, false);
 }
 
-/* Notes the files in and below TOP that have changed since SINCE_NS. */
-static void note_tree(struct file_watch *w, const char *top, uint64_t since_ns)
+/* The file may be another job's, so it stays out of the journal until a checkpoint has it. */
+static void note_by_date(struct file_watch *w, const char *path)
 {
-	FTS *tree = !job_file_is_local(top) ? NULL :
-					      fts_open((char *[]){ (char *)(uintptr_t)top, NULL },
-						       FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, NULL);
+	const struct job_file *f = file_table_find(&w->used, path);
+	struct private_version v;
+
+	if (f && f->news & FILE_OWN && !(f->news & FILE_BY_DATE))
+		note_name(w, path);
+	else if (!job_file_stat(path, &v) && job_file_is_local(path))
+		note(w, path,
+		     FILE_BY_DATE | (v.f.btime >= w->began_ns ? REPORT_CREATED : REPORT_RENAMED));
+}
+
+static void note_renamed(struct file_watch *w, const char *path)
+{
+	note(w, path, REPORT_RENAMED);
+}
+
+/* Calls FN for the files in and below TOP that have changed since SINCE_NS. */
+static void note_tree(struct file_watch *w, const char *top, uint64_t since_ns,
+		      void (*fn)(struct file_watch *w, const char *path))
+{
+	FTS *tree = fts_open((char *[]){ (char *)(uintptr_t)top, NULL },
+			     FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, NULL);
 
 	for (const FTSENT *e; tree && !w->error && (e = fts_read(tree));)
 		if (e->fts_info != FTS_DP && e->fts_info != FTS_NS &&
 		    nsec_of(e->fts_statp->st_ctim) >= since_ns)
-			note_name(w, e->fts_path);
+			fn(w, e->fts_path);
 	if (tree)
 		fts_close(tree);
+}
+
+static void take_cluster_name(struct file_watch *w, const struct file_report *r)
+{
+	struct job_file *f = file_table_find(&w->used, r->path);
+	const uint32_t news = f ? f->news : 0;
+
+	if (w->ignores_cluster_names)
+		return;
+	if (r->flags & REPORT_RENAMED)
+		note_tree(w, r->path, 0, note_renamed);
+	if (r->flags & REPORT_REMOVED && news & (REPORT_CREATED | REPORT_RENAMED) &&
+	    !(news & REPORT_REMOVED) && !f->forbidden)
+		file_table_remove(&w->used, f);
+	else
+		note(w, r->path, r->flags & ~(uint32_t)REPORT_BY_MOUNT);
 }
 
 static void take_name(struct file_watch *w, const struct file_report *r)
@@ -127,8 +161,8 @@ static void take_name(struct file_watch *w, const struct file_report *r)
 
 	/* The kernel merges events, so only the file itself tells which came last. */
 	if (!lstat(r->path, &st)) {
-		if (r->flags & REPORT_RENAMED)
-			note_tree(w, r->path, 0);
+		if (r->flags & REPORT_RENAMED && job_file_is_local(r->path))
+			note_tree(w, r->path, 0, note_name);
 		else
 			note_name(w, r->path);
 	} else if (!(all & (REPORT_CREATED | REPORT_RENAMED))) {
@@ -171,6 +205,8 @@ static void take_report(struct file_watch *w, const struct file_report *r)
 		w->error = file_table_add(&w->unwatched_mounts, r->path) ? w->error : -ENOMEM;
 	else if (*r->path != '/' || path_is_within(r->path, w->dir->path) || is_of_criu(r->path))
 		return;
+	else if (r->flags & REPORT_BY_MOUNT)
+		take_cluster_name(w, r);
 	else if (r->flags & (REPORT_READ | REPORT_WRITTEN | REPORT_HELD))
 		take_use(w, r);
 	else
@@ -257,7 +293,7 @@ static void search_unwatched(struct file_watch *w, const char *path, const struc
 			note(w, child, REPORT_WRITTEN);
 		if (is_local && !job_file_stat(child, &v) && v.f.uid == geteuid() &&
 		    v.f.btime >= w->began_ns)
-			note_tree(w, child, 0);
+			note_tree(w, child, 0, note_by_date);
 	}
 }
 
@@ -306,8 +342,8 @@ static void complete_steps(struct file_watch *w)
 	}
 	file_table_sort(&tops, false);
 	FILE_TABLE_FOREACH(&tops, top)
-		if (!last || !path_is_within(top->path, last))
-			note_tree(w, last = top->path, w->began_ns);
+		if ((!last || !path_is_within(top->path, last)) && job_file_is_local(top->path))
+			note_tree(w, last = top->path, w->began_ns, note_by_date);
 }
 
 /* mkdir -p of a directory that exists causes no report. */

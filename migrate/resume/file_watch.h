@@ -14,6 +14,7 @@ struct file_watch {
 	uint64_t began_ns; /* The job has changed no file earlier in this run. */
 	bool has_run_steps; /* Slurm has started processes for it, whose files nobody reports. */
 	bool has_used_tmp;
+	bool ignores_cluster_names; /* No line of the batch script runs again. */
 	int error; /* -errno: `used` is incomplete */
 	const struct job_file *reopened; /* one whose use was `forbidden` */
 	/* The local files that the job has made on this node, for its next run here. */

@@ -138,8 +138,8 @@ static bool open_directory(const struct resume_options *o, const struct slurm_jo
 	if (!o->dir && !access(PATH_JOIN(path, "command"), F_OK) &&
 	    identity_is_other_job(path, job)) {
 		if (!job->submitted) {
-			print_error("cfs run: --resume: %s may be another job's, and squeue does "
-				    "not tell: remove it, or name it with --resume=DIR\n",
+			print_error("cfs run: --resume: squeue does not tell whether %s is this "
+				    "job's: remove it, or name it with --resume=DIR\n",
 				    path);
 			return false;
 		}

@@ -25,6 +25,7 @@
 #include "migrate/resume/open_files.h"
 #include "migrate/resume/output.h"
 #include "migrate/resume/script.h"
+#include "migrate/resume/script_dirs.h"
 #include "migrate/resume/siblings.h"
 #include "migrate/resume/srun.h"
 #include "migrate/resume/timetable.h"
@@ -336,6 +337,14 @@ static void remove_directory(struct run *r, bool has_succeeded)
 	siblings_remove_if_finished(&r->dir, &r->slurm);
 }
 
+/* Few scripts look at the status, and their later lines would take a half result for whole. */
+static int end_script(const struct run *r)
+{
+	if (r->slurm.script)
+		kill(r->slurm.script, SIGKILL);
+	return EXIT_LOST;
+}
+
 /* The job has ended by itself. A signal, such as the OOM killer's, is no reason to start over. */
 static int finish(struct run *r)
 {
@@ -343,17 +352,20 @@ static int finish(struct run *r)
 						  128 + WTERMSIG(r->status);
 	const bool was_killed = WIFSIGNALED(r->status) || status == 128 + SIGKILL;
 	const int error = drain_output(r);
+	bool is_delivered;
 
 	if (error) {
 		print_error("cfs run: cannot write the job's output: %s. All of it is in %s\n",
 			    strerror(-error), r->dir.path);
 		return status ?: EXIT_LOST;
 	}
-	if ((was_killed || !r->has_run) && resume_dir_checkpoint(&r->dir))
+	if ((was_killed || !r->has_run) && resume_dir_checkpoint(&r->dir)) {
 		tell_of_checkpoint(r);
-	else
-		remove_directory(r, !status);
-	return status;
+		return status;
+	}
+	is_delivered = script_dirs_deliver(&r->watch, script_began_ns(r));
+	remove_directory(r, !status);
+	return is_delivered ? status : end_script(r);
 }
 
 static void kill_job(struct run *r)
@@ -367,13 +379,10 @@ static void kill_job(struct run *r)
 		drain_output(r);
 }
 
-/* Few scripts look at the status, and their later lines would take a half result for whole. */
 static int refuse_to_continue(const struct run *r)
 {
 	tell_of_checkpoint(r);
-	if (r->slurm.script)
-		kill(r->slurm.script, SIGKILL);
-	return EXIT_LOST;
+	return end_script(r);
 }
 
 static int stop_for_changed_file(struct run *r)
@@ -530,7 +539,9 @@ static bool restore_files(struct run *r)
 		file_restore_explain_change("standard input");
 		return false;
 	}
-	return !checkpoint || file_restore(&r->watch, checkpoint, &conf);
+	r->watch.ignores_cluster_names = r->script_word;
+	return !checkpoint || (script_dirs_provide(&r->dir, conf.script_began_ns) &&
+			       file_restore(&r->watch, checkpoint, &conf));
 }
 
 /* A command that has finished in an earlier run only delivers its output. */
@@ -556,6 +567,9 @@ static int start(struct run *r, int reports)
 		print_error(
 			"cfs run: warning: the last run ended before its first checkpoint, so the "
 			"job starts from its beginning: check the files to which it appends\n");
+	error = r->is_fresh ? script_dirs_note(&r->dir, script_began_ns(r)) : 0;
+	if (error)
+		return error;
 	closed_files_note_outputs(&r->dir, &r->slurm);
 	if (*r->slurm.id)
 		warn_of_rerun(r);

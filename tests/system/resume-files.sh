@@ -77,6 +77,24 @@ finish node2
 has_said "*undone later changes to /cluster/w/state*0 55 own other"
 must_be "the kept copy" "$(user node1 'cat saved.newer-*/cluster/w/state')" 0
 
+step "so are its directories, links and renamed files in the cluster"
+user node1 'echo kept >unread; echo first | tee linked >other'
+new_job <<<'mkdir -p made/{empty,new}; echo 1 >made/new/f; mv made/new made/final; mv unread made; ln -s final made/last
+	ln linked hard; pause one; cat made/last/f made/unread hard other; rmdir made/empty'
+save_at node1 one
+user node1 'rm -r made; mkdir made; ln -s nowhere made/last; echo second >other; ln -f other hard'
+finish node2
+has_said "*undone later changes*0 1 kept first second"
+
+step "after a crash too, a file that has been removed is put back"
+new_job <<<'echo 1 >results; truncate -s 1G large; pause one; rm -f large; pause two; cat results'
+save_at node1 one
+must_be "the status" "$(interrupt node1 "--every 1h $job >out" 'test -e two.waits' KILL)" 137
+eventually 10 "no process is left" is_gone node1
+user node1 'touch two.go; rm results'
+finish node2
+has_said "*0 1"
+
 step "a job that reads a changed input again is stopped, unless the user accepts that"
 new_job <<<'cat input; pause one; pause two; cat input'
 user node1 'echo old >input'
@@ -88,6 +106,14 @@ finish node1
 has_said "*is stopped, because /cluster/w/input has changed*checkpoint stays*125*"
 finish node1 --with-changes
 has_said "*0 old new"
+
+step "so is a job that follows a link which has got another target"
+user node1 'mkdir v1 v2; echo 1 >v1/data; echo 2 >v2/data; ln -s v1 latest'
+new_job <<<'cat latest/data; pause one; cat latest/data'
+save_at node1 one
+user node1 'ln -sfn v2 latest'
+finish node2
+has_said "*is stopped, because /cluster/w/latest has changed*125*"
 
 step "so is a job that gets other standard input"
 for inputs in '<input|<job' '< <(echo a)|< <(echo b)'; do
@@ -117,6 +143,14 @@ user node1 'touch two.go /tmp/steps/foreign'
 finish node1
 has_said "*0 2 2 1 2"
 user node1 'test -e /tmp/steps/foreign'
+
+step "a file that only its date has given to the job is not taken from another job"
+new_job <<<'mkdir /mnt/shared; echo own >/mnt/shared/own; pause zero; pause one; cat /mnt/shared/*'
+neighbour='test -e zero.waits && echo 1 >/mnt/shared/theirs && touch zero.go && test -e one.waits'
+must_be "the status" "$(interrupt node1 "$job >out" "$neighbour" TERM)" 143
+user node1 'echo 2 >>/mnt/shared/theirs; touch one.go'
+finish node1
+has_said "0 own 1 2"
 
 step "a restart does not take a name from another user, or from a running program"
 new_job <<<'mkdir /tmp/taken; echo own >/tmp/taken/file; pause one; cat /tmp/taken/file'

@@ -37,10 +37,18 @@ hold() # NAME
 	eventually 150 "$1 is saved" is_in_state "$1" PENDING
 	as_ada mkdir "$1/go"
 }
+# This version of Slurm sometimes starts a requeued job before it has made the job's private /tmp.
+has_ended() # NAME
+{
+	is_in_state "$1" 'COMPLETED|FAILED|CANCELLED' || return
+	as_ada grep -q 'container_g_join failed' "$1/said" || return 0
+	as_ada scontrol requeue "${jobs[$1]}"
+	return 1
+}
 must_end() # NAME STATE OUTPUT-PATTERN
 {
 	local said
-	eventually 150 "$1 has ended" is_in_state "$1" 'COMPLETED|FAILED|CANCELLED'
+	eventually 150 "$1 has ended" has_ended "$1"
 	must_be "the state of $1" "$(field "$1" State)" "$2"
 	said=$(as_ada cat "$1/said")
 	# shellcheck disable=SC2053 # a pattern
@@ -65,21 +73,26 @@ submit staged '#!/bin/bash' "echo 0 | tee state /tmp/state /tmp/input >/tmp/todo
 submit heir '#!/bin/bash' "cfs run --resume sh -c 'echo start >>starts; $PAUSE; cat starts'" \
 	SLURM_ARRAY_JOB_ID="${jobs[private]}" SLURM_ARRAY_TASK_ID=7 SLURM_RESTART_COUNT=5 SLURM_STEP_NUM_TASKS=2
 submit steps "$WHOLE" "srun -o out.%s printenv SLURM_STEP_ID; sbcast ../input /tmp/sent; srun --label mkdir /tmp/ada /tmp/d
-	srun --label cp ../input /tmp/d/a; echo own >/tmp/d/b; $PAUSE; srun -o out.%s printenv SLURM_STEP_ID
-	cat out.* /tmp/sent /tmp/d/*; rmdir /tmp/ada"
-submit consumer '#!/bin/bash' "echo text | gzip >d.gz; cfs run --resume sh -c 'gunzip d.gz; $PAUSE; cat d'"
+	srun --label cp ../input /tmp/d/a; echo own >/tmp/d/b; srun --label -o real.%s echo a
+	$PAUSE; srun -o out.%s printenv SLURM_STEP_ID; srun -l true; srun -l true; srun -l --output=real.%s echo b
+	echo real.*; cat out.* /tmp/sent /tmp/d/*; rmdir /tmp/ada"
+submit consumer '#!/bin/bash' "echo text | gzip >d.gz; rm -rf done; mkdir -p queue done; touch queue/{a,b}; ln -sfn none last
+	cfs run --resume sh -c 'gunzip d.gz; mv queue/a done; ln -sfn a last; $PAUSE; cat d; ls queue done; readlink last'; echo d*z"
+submit temporary '#!/bin/bash' "export HERE=\$(mktemp -d -p \$PWD) LOCAL=\$(mktemp -d); echo staged >\$LOCAL/b; touch \$HERE/0
+	cfs run --resume sh -c 'mv \$HERE/0 \$HERE/1; echo one | tee \$HERE/1 >\$LOCAL/a; $PAUSE; cp \$LOCAL/b \$HERE/2'
+	cat \$LOCAL/a; ls \$HERE; cat \$HERE/*"
 reader="sh -c 'read word <../input; $PAUSE; echo \$word'; echo end"
 submit again '#!/bin/bash' "cfs run --resume=saved $reader"
 submit reused '#!/bin/bash' "cfs run --resume $reader"
 submit cancelled "$WHOLE" "trap 'echo cleaned' EXIT; $PAUSE"
-for name in private staged heir steps consumer again reused; do hold $name; done
+for name in private staged heir steps consumer temporary again reused; do hold $name; done
 
 step "cfs saved tells waiting jobs from abandoned ones"
 as_ada scancel "${jobs[again]}" "${jobs[reused]}"
 must_be "the states" "$(as_ada cfs saved private again reused | awk 'NR > 1 { print $2 }' | xargs)" "waiting stopped abandoned"
-must_fail "may still continue" as_ada sh -c 'cfs saved --remove private/cfs-resume-*'
+must_fail "Slurm still has job" as_ada sh -c 'cfs saved --remove private/cfs-resume-*'
 as_ada cfs saved --remove private
-for name in private staged heir steps consumer; do as_ada scontrol release "${jobs[$name]}"; done
+for name in private staged heir steps consumer temporary; do as_ada scontrol release "${jobs[$name]}"; done
 
 step "scancel runs the traps of a whole script"
 eventually 90 "the job waits" as_ada test -e cancelled/waits
@@ -102,8 +115,9 @@ must_be "the removed checkpoints" "$(as_ada cfs saved --remove reused | grep -c 
 step "the private /tmp goes along, reset files are put back, and inherited variables do not count"
 must_end private COMPLETED '1 3 2 0: 4'
 must_end staged COMPLETED '*undone later changes*0 1 0 1'
-must_end steps COMPLETED '0 3 old old own'
-must_end consumer COMPLETED text
+must_end steps COMPLETED 'real.3 real.7 0 4 old old own'
+must_end consumer COMPLETED '*undone later changes* text done: a  queue: b a d[*]z'
+must_end temporary COMPLETED '*one 1 2 one staged'
 must_end heir COMPLETED start
 for node in node1 node2 node3; do on $node test ! -e /tmp/d; done
 

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * How the mounts tell cfs-job which names its job has changed, and which symbolic links it has
+ * followed. fanotify reports neither for FUSE (docs/design/resume.md).
+ *
+ * cfs-job makes a file in NAME_REPORTS_DIR and holds a lock on it. The file is named after the
+ * inode number of the job's pid namespace. Then cfs-job reads the attribute NAME_REPORTS_XATTR of
+ * each mount, which makes the mount look for such files. A mount that cannot append a report
+ * removes the file.
+ */
+#ifndef CFS_CLUSTER_NAME_REPORTS_H
+#define CFS_CLUSTER_NAME_REPORTS_H
+
+#include <limits.h>
+#include <stdint.h>
+#include <sys/fanotify.h>
+
+#define NAME_REPORTS_DIR "/run/cfs/names"
+#define NAME_REPORTS_XATTR "system.cfs.report-names"
+
+struct name_report {
+	/*
+	 * FAN_CREATE, FAN_DELETE or FAN_MOVED_TO. A link that is followed and the source of a
+	 * rename count as read: FAN_CLOSE_NOWRITE.
+	 */
+	uint64_t event;
+	uint64_t dev; /* of the mount */
+	uint64_t node; /* the kernel's number of the directory, or of the link */
+	char name[NAME_MAX + 1]; /* empty for a link */
+};
+
+#endif

@@ -13,9 +13,9 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "cluster/local/fuse_handle.h"
 #include "common/cleanup.h"
 #include "common/log.h"
-#include "common/fuse_handle.h"
 #include "common/mounts.h"
 #include "fuse/kernel/anondev.h"
 #include "fuse/kernel/blkdev.h"

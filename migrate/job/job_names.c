@@ -10,9 +10,9 @@
 #include <sys/stat.h>
 #include <sys/xattr.h>
 
+#include "cluster/local/fuse_handle.h"
 #include "common/cleanup.h"
 #include "common/clock.h"
-#include "common/fuse_handle.h"
 #include "common/mounts.h"
 
 enum { COLLECT_MS = 100 };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Opens an inode of a FUSE mount by the kernel's number for it. Needs CAP_DAC_READ_SEARCH. */
-#ifndef CFS_COMMON_FUSE_HANDLE_H
-#define CFS_COMMON_FUSE_HANDLE_H
+#ifndef CFS_CLUSTER_FUSE_HANDLE_H
+#define CFS_CLUSTER_FUSE_HANDLE_H
 
 #include <fcntl.h>
 #include <stdint.h>

@@ -99,6 +99,8 @@ static int keep_for_snapshots(struct volume *v)
 			return r;
 		txn_clear(&versions);
 	}
+	if (!r)
+		r = capture_forget_temporary(&all, &v->txn.meta, &versions.meta);
 	if (!r && v->svc->config->level >= REMOVED_TREES_LEVEL)
 		r = removed_trees_capture(&all, &v->txn.meta, &versions.meta);
 	if (!r)

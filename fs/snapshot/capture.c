@@ -39,6 +39,13 @@ static int capture_key(const struct snapshots *all, const struct snapshot *newes
 	return version_put(versions, &key, newest->id, old.len ? old.p : "", old.len);
 }
 
+static bool has_versions(const struct snapshot *newest, const struct batch_item *change)
+{
+	const uint64_t ino = meta_key_inode(change->key, change->klen);
+
+	return ino && ino < newest->next_ino && *(const char *)change->key != META_ORPHAN;
+}
+
 int capture_keys(const struct snapshots *all, const struct batch *changes, size_t *pos,
 		 struct batch *versions)
 {
@@ -47,13 +54,66 @@ int capture_keys(const struct snapshots *all, const struct batch *changes, size_
 	int r;
 
 	while ((r = batch_next(changes->buf, changes->len, pos, &it)) > 0) {
-		uint64_t ino = meta_key_inode(it.key, it.klen);
-
-		if (!ino || ino >= newest->next_ino || *(const char *)it.key == META_ORPHAN)
+		if (!has_versions(newest, &it))
 			continue;
 		r = capture_key(all, newest, &it, versions);
 		if (r < 0 || versions->len >= VERSIONS_BYTES)
 			return r < 0 ? r : 1;
+	}
+	return r;
+}
+
+struct absence {
+	uint32_t tag;
+	bool is_stored;
+};
+
+static int is_other_version(void *ctx, uint32_t tag, const void *val, size_t len)
+{
+	struct absence *a = ctx;
+
+	(void)len;
+	a->is_stored = true;
+	return val || tag != a->tag;
+}
+
+/* 1 if all that capture_keys() keeps of KEY for the newest snapshot is its absence. */
+static int was_only_absent(const struct snapshots *all, const struct meta_key *key, uint32_t tag)
+{
+	struct absence a = { tag };
+	VIEW_VALUE(old);
+	int r = version_each(all, key, tag, is_other_version, &a);
+
+	if (r || a.is_stored)
+		return r < 0 ? r : !r;
+	r = view_get(all->live, key, &old);
+	return r == -ENOENT ? 1 : r;
+}
+
+int capture_forget_temporary(const struct snapshots *all, const struct batch *changes,
+			     struct batch *versions)
+{
+	const struct snapshot *newest = snapshot_newest(all->table);
+	bool has_forgotten = false;
+	struct batch_item it;
+	size_t pos = 0;
+	int r;
+
+	while ((r = batch_next(changes->buf, changes->len, &pos, &it)) > 0) {
+		struct meta_key key;
+
+		/* A later change of the same batch can put the key again. */
+		if (!has_versions(newest, &it) || (it.val && !has_forgotten))
+			continue;
+		key = meta_key_copy(it.key, it.klen);
+		r = was_only_absent(all, &key, newest->id);
+		if (r > 0) {
+			has_forgotten = true;
+			r = it.val ? version_put(versions, &key, newest->id, NULL, 0) :
+				     version_delete(versions, &key, newest->id);
+		}
+		if (r < 0)
+			break;
 	}
 	return r;
 }

@@ -13,6 +13,12 @@
 int capture_keys(const struct snapshots *all, const struct batch *changes, size_t *pos,
 		 struct batch *versions);
 /*
+ * Adds to VERSIONS the deletion of those that CHANGES make needless: a key has come and gone since
+ * the newest snapshot. Call it after capture_keys(), and commit the result with the changes.
+ */
+int capture_forget_temporary(const struct snapshots *all, const struct batch *changes,
+			     struct batch *versions);
+/*
  * A removed file whose backing file a snapshot reads becomes a hidden inode, so nothing is copied.
  * POS is that of TXN's record.
  */

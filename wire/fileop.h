@@ -93,6 +93,7 @@ enum {
 	READ_RENEWED = 1 << 1, /* the sender's kernel has no page of the file from before its last loss of TOKEN_STORE */
 	READ_PARTS = 1 << 2,   /* the sender can fetch objects from data volumes itself */
 	READ_AHEAD = 1 << 3,   /* it reads the file in order */
+	READ_PATCHES = 1 << 4, /* with parts, `data` may have the bytes between them (fs/objects/patches.h) */
 };
 
 /* tokens and dir_tokens: what the client may cache until a revoke of the same bits */

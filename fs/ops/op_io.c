@@ -12,6 +12,7 @@
 #include "fs/objects/space.h"
 #include "fs/ops/content.h"
 #include "fs/ops/op_impl.h"
+#include "fs/ops/read_parts.h"
 
 /* In one record: the loop stands still for that, here and at the members. */
 enum { COPY_MAX = CHANGE_BYTES_MAX, SHARE_MAX = 256 << 20 };
@@ -55,33 +56,6 @@ int op_may_write(struct op_env *env, const struct msg_may_write_req *req, struct
 	return r < 0 || req->flags & MAY_WRITE_TO_RUN ? r : check_flags(&in, req->flags & WRITE_APPEND);
 }
 
-/* 1: the reply has the parts, because all LEN bytes are on data volumes. 0: they are not. */
-static int list_parts(struct op_env *env, const struct inode *in, const struct msg_read_req *req, size_t len, struct msg_read_rep *rep)
-{
-	enum { PARTS_MAX = 256, AHEAD_BYTES = 64 << 20 };
-	const uint64_t end = req->off + len;
-	struct wire_object_part part;
-	uint64_t covered = req->off;
-	MAP_ROWS(rows);
-	int r;
-
-	if (!(req->flags & READ_PARTS) || !map_overlaps(env->view, in->ino, req->off, req->off + 1))
-		return 0;
-	r = map_list(env->view, in->ino, req->off, req->flags & READ_AHEAD ? end + AHEAD_BYTES : end, PARTS_MAX, &rows);
-	for (size_t i = 0; !r && i < rows.nr && (covered >= end || rows.v[i].off <= covered); i++) {
-		if (rows.v[i].kind != MAP_OBJECT || map_locate(env->view, in->ino, &rows.v[i], &part) < 0 || part.object.place & PLACE_TIER)
-			continue;
-		r = wire_put_object_part(env->scratch, &part);
-		covered = rows.v[i].end;
-	}
-	if (r < 0 || covered < end) {
-		env->scratch->len = 0;
-		return r;
-	}
-	*rep = (struct msg_read_rep){ .parts = op_scratch(env), .size = in->size, .change = in->change, .ctime = in->ctime };
-	return 1;
-}
-
 int op_read(struct op_env *env, const struct msg_read_req *req, struct msg_read_rep *rep)
 {
 	size_t len = req->len < WIRE_BLOB_MAX ? req->len : WIRE_BLOB_MAX;
@@ -95,7 +69,7 @@ int op_read(struct op_env *env, const struct msg_read_req *req, struct msg_read_
 		return 0;
 	if (len > in.size - req->off)
 		len = (size_t)(in.size - req->off);
-	r = len ? list_parts(env, &in, req, len, rep) : 0;
+	r = len ? read_parts_list(env, &in, req, len, rep) : 0;
 	if (r)
 		return MIN(r, 0);
 	buf = wire_reserve(env->scratch, len);

@@ -9,6 +9,7 @@
 #include "cluster/client/confwatch.h"
 #include "common/array.h"
 #include "fs/objects/cache.h"
+#include "fs/objects/patches.h"
 #include "fuse/state/fstree.h"
 
 enum {
@@ -28,6 +29,7 @@ struct stream {
 	uint64_t asked_at; /* the offset of the read that has brought them */
 	struct wire_object_part *parts;
 	size_t nr_parts;
+	struct wire_writer patches;
 };
 
 struct waiting_read {
@@ -83,9 +85,11 @@ void object_read_note(struct request *rq)
 	}
 	if (s == reads->streams + STREAMS) {
 		s = oldest;
-		*s = (struct stream){
-			.fs = rq->t->fs, .ino = rq->ino, .first = want->off, .parts = s->parts
-		};
+		*s = (struct stream){ .fs = rq->t->fs,
+				      .ino = rq->ino,
+				      .first = want->off,
+				      .parts = s->parts,
+				      .patches = s->patches };
 	}
 	s->next = MAX(s->next, want->off + want->len);
 	s->used = ++reads->clock;
@@ -99,7 +103,7 @@ uint32_t object_read_flags(const struct request *rq)
 	if (rq->object_rounds >= ROUNDS_MAX ||
 	    confwatch_config(rq->t->m->watch)->level < CONFIG_SPREAD_LEVEL)
 		return 0;
-	return READ_PARTS | (s && bytes_ahead(s, rq) ? (uint32_t)READ_AHEAD : 0);
+	return READ_PARTS | READ_PATCHES | (s && bytes_ahead(s, rq) ? (uint32_t)READ_AHEAD : 0);
 }
 
 void object_read_learn(struct request *rq, const struct msg_read_rep *rep)
@@ -116,28 +120,34 @@ void object_read_learn(struct request *rq, const struct msg_read_rep *rep)
 	s->ctime = rep->ctime;
 	s->asked_at = rq->msg.read.off;
 	s->nr_parts = 0;
+	wire_writer_release(&s->patches);
+	if (rep->data.len)
+		wire_put_bytes(&s->patches, rep->data.p, rep->data.len);
 	while (object_parts_next(&parts, &part) > 0 && !ARRAY_ADD(s->parts, s->nr_parts, part))
 		;
 }
 
 /* ---- reads ---- */
 
-/* Fills W with the parts of OFF..END. False: the stream lacks some. */
+/* Fills W with the parts of OFF..END. False: neither they nor the patches have some bytes. */
 static bool cut_parts(const struct stream *s, uint64_t off, uint64_t end, struct waiting_read *w)
 {
-	for (size_t i = 0; i < s->nr_parts && off < end && s->parts[i].off <= off; i++) {
+	uint64_t covered = patches_apply(wire_blob_of(&s->patches), off, end, NULL);
+
+	for (size_t i = 0; i < s->nr_parts && s->parts[i].off < end; i++) {
 		struct wire_object_part part = s->parts[i];
+		const uint64_t from = MAX(part.off, off);
 
 		if (part.off + part.len <= off)
 			continue;
-		part.len = (uint32_t)(MIN(part.off + part.len, end) - off);
-		part.object_off += (uint32_t)(off - part.off);
-		part.off = off;
+		part.len = (uint32_t)(MIN(part.off + part.len, end) - from);
+		part.object_off += (uint32_t)(from - part.off);
+		part.off = from;
 		if (ARRAY_ADD(w->parts, w->nr_parts, part))
 			return false;
-		off += part.len;
+		covered += part.len;
 	}
-	return w->nr_parts && off == end;
+	return off < end && covered == end - off;
 }
 
 /* As object_cache_read(), for all parts. */
@@ -148,7 +158,8 @@ static int read_parts(const struct waiting_read *w, uint8_t *buf)
 
 	for (size_t i = 0; i < w->nr_parts; i++) {
 		int r = object_cache_read(t->m->object_reads->cache, t->fs, &w->parts[i],
-					  buf ? buf + (w->parts[i].off - w->parts->off) : NULL);
+					  buf ? buf + (w->parts[i].off - w->rq->msg.read.off) :
+						NULL);
 
 		if (r < 0 && r != -EREMOTE)
 			return r;
@@ -205,6 +216,8 @@ enum object_read_result object_read(struct request *rq, uint64_t change, uint64_
 		r = rq->buf ? read_parts(&w, rq->buf) : -ENOMEM;
 		if (r < 0)
 			rq->object_rounds++;
+		else
+			patches_apply(wire_blob_of(&s->patches), off, end, rq->buf);
 	}
 	kept = r == -EREMOTE ? malloc(sizeof(*kept)) : NULL;
 	if (kept) {
@@ -252,8 +265,10 @@ void object_reads_stop(struct mount *m)
 		free(w->parts);
 		free(w);
 	}
-	for (size_t i = 0; i < STREAMS; i++)
+	for (size_t i = 0; i < STREAMS; i++) {
 		free(reads->streams[i].parts);
+		wire_writer_release(&reads->streams[i].patches);
+	}
 	object_cache_free(reads->cache);
 	object_client_free(m->objects);
 	free(reads);

@@ -9,7 +9,9 @@
 #include "fs/objects/catalog.h"
 #include "fs/objects/map_edit.h"
 #include "fs/objects/packing.h"
+#include "fs/objects/patches.h"
 #include "fs/objects/translate.h"
+#include "fs/ops/read_parts.h"
 #include "tests/lib/fs_fixture.h"
 
 enum {
@@ -261,6 +263,54 @@ Test(map, the_rest_of_an_object_is_packed_anew_when_most_of_it_is_gone)
 	commit();
 	cr_assert_eq(packing_of_chunk(&view, FIRST_INO, MIB, FILE_BYTES, false, &p), 1);
 	cr_assert_eq(p.size, KIB);
+}
+
+/* Reads as a mount does. Returns false if the primary would have to send the bytes. */
+static bool read_by_parts(uint64_t off, uint32_t len, uint32_t flags)
+{
+	static uint8_t bytes[FILE_BYTES];
+	__attribute__((cleanup(wire_writer_release))) struct wire_writer scratch = { 0 };
+	const struct inode in = {
+		.ino = FIRST_INO, .mode = S_IFREG, .size = FILE_BYTES, .layout = INODE_FILE
+	};
+	const struct msg_read_req req = { .off = off, .len = len, .flags = READ_PARTS | flags };
+	struct op_env env = { .view = store_view(f.store), .scratch = &scratch };
+	struct wire_object_part part;
+	struct msg_read_rep rep;
+	const int r = read_parts_list(&env, &in, &req, len, &rep);
+
+	cr_assert_geq(r, 0);
+	if (!r)
+		return false;
+	for (size_t i = 0; i < FILE_BYTES; i++)
+		bytes[i] = (uint8_t)~twins[0][i];
+	while (object_parts_next(&rep.parts, &part) > 0)
+		fetch(NULL, &part, bytes + part.off);
+	cr_assert_leq(patches_apply(rep.data, 0, FILE_BYTES, NULL),
+		      flags & READ_PATCHES ? 256 * KIB : 0);
+	patches_apply(rep.data, off, off + len, bytes + off);
+	cr_assert_arr_eq(bytes + off, twins[0] + off, len);
+	return true;
+}
+
+Test(map, a_read_gets_overwritten_bytes_as_patches)
+{
+	add_object(0, 0, FILE_BYTES);
+	commit();
+	for (int i = 0; i < 20; i++) {
+		add_write(0, below(FILE_BYTES - 5000), 1 + below(5000));
+		add_punch(0, below(FILE_BYTES - 5000), 1 + below(5000));
+		commit();
+	}
+	cr_assert_not(read_by_parts(0, FILE_BYTES, 0), "an older mount knows no patches");
+	cr_assert(read_by_parts(0, FILE_BYTES, READ_PATCHES));
+	for (int i = 0; i < 20; i++)
+		cr_assert(read_by_parts(below(2 * MIB), 100 * KIB + (uint32_t)below(900 * KIB),
+					READ_PATCHES | (i & 1 ? READ_AHEAD : 0)));
+	add_write(0, 2 * MIB, 300 * KIB);
+	commit();
+	cr_assert_not(read_by_parts(0, FILE_BYTES, READ_PATCHES), "the patches are too large");
+	cr_assert(read_by_parts(0, MIB, READ_PATCHES | READ_AHEAD));
 }
 
 Test(map, only_exact_names_are_those_of_objects)

@@ -31,7 +31,7 @@ static int is_used(struct store *s, uint64_t ino, struct inode *ret_inode)
 }
 
 /* 1: call it again. */
-static int salvage_file(const struct salvage *sv, struct store *s, uint64_t ino)
+static int salvage_file(struct salvage *sv, struct store *s, uint64_t ino)
 {
 	struct data *d = store_data(s);
 	struct inode in;
@@ -43,7 +43,7 @@ static int salvage_file(const struct salvage *sv, struct store *s, uint64_t ino)
 	if (r < 0)
 		return r;
 	if (!r && (!sv->keeps_files || ino == INODE_ROOT))
-		return checksums_remove_file_some(store_meta(s), d, ino);
+		return checksums_remove_file_some(store_meta(s), d, ino, &sv->removal);
 	/* After a failed sync, pages that never reached the disk count as clean. */
 	if (d->ops->uncache)
 		d->ops->uncache(d, ino, 0, INODE_SIZE_MAX);
@@ -54,6 +54,7 @@ int salvage_sweep(struct store *s)
 {
 	_cleanup_free_ struct data_item *files = NULL;
 	struct data *d = store_data(s);
+	struct file_removal place = { 0 };
 	struct inode in;
 	size_t nr = 0;
 	int r = d->ops->list(d, &files, &nr);
@@ -62,7 +63,8 @@ int salvage_sweep(struct store *s)
 	for (size_t i = 0; r >= 0 && i < nr; i++) {
 		r = files[i].ino > INODE_ROOT ? is_used(s, files[i].ino, &in) : 1;
 		if (!r)
-			while ((r = checksums_remove_file_some(store_meta(s), d, files[i].ino)) > 0)
+			while ((r = checksums_remove_file_some(store_meta(s), d, files[i].ino,
+							       &place)) > 0)
 				;
 	}
 	return r < 0 ? r : 0;

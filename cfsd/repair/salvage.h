@@ -21,6 +21,7 @@ struct salvage {
 	enum { SALVAGE_LIST, SALVAGE_FILES, SALVAGE_INODES } phase;
 	struct data_item *files;
 	size_t nr_files;
+	struct file_removal removal;
 	uint64_t next_ino;
 	bool keeps_files; /* also those without an inode, which the resync may bring */
 	bool has_failed; /* so that the next attempt must begin with nothing */

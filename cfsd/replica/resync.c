@@ -92,6 +92,7 @@ struct resync {
 	uint64_t *kept;		     /* whose data is here already, as far as the backing file is whole */
 	size_t nr_fetched, nr_stale, nr_kept;
 	size_t next_fetched, next_stale, next_kept; /* the first entry of each that is still to do */
+	struct file_removal removal; /* of the stale file */
 	struct fetch fetches[FETCHES];
 	unsigned nr_busy, nr_refusals;
 
@@ -793,7 +794,7 @@ static int remove_some(struct store *s, void *ctx)
 	int r = 0;
 
 	for (size_t n = 0; !r && n < REMOVES && rs->next_stale < rs->nr_stale; n++) {
-		r = checksums_remove_file_some(store_meta(s), store_data(s), rs->stale[rs->next_stale]);
+		r = checksums_remove_file_some(store_meta(s), store_data(s), rs->stale[rs->next_stale], &rs->removal);
 		rs->next_stale += !r;
 	}
 	return r < 0 ? r : 0;

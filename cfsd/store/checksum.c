@@ -256,11 +256,11 @@ int checksums_doubt_file(const struct checksums *c, uint64_t ino, uint64_t from,
 	return s.err < 0 ? s.err : meta_commit(c->meta, &b, false);
 }
 
-/* 1: it has stopped after MAX rows. */
-static int delete_rows(struct meta *m, uint64_t ino, uint64_t off, uint64_t end, size_t max,
+/* 1: it has stopped after MAX rows. *OFF is then behind them. */
+static int delete_rows(struct meta *m, uint64_t ino, uint64_t *off, uint64_t end, size_t max,
 		       struct batch *b)
 {
-	const struct meta_key *from = KEY_ROW(ino, off / CHUNK_SIZE + !!(off % CHUNK_SIZE));
+	const struct meta_key *from = KEY_ROW(ino, *off / CHUNK_SIZE + !!(*off % CHUNK_SIZE));
 	const struct fs_view view = meta_view(m);
 	VIEW_SCAN(s, &view, from, VIEW_SAME_NUMBER);
 	uint64_t chunk;
@@ -268,6 +268,7 @@ static int delete_rows(struct meta *m, uint64_t ino, uint64_t off, uint64_t end,
 
 	while (nr < max && next_row(&s, from, &chunk) && chunk < end / CHUNK_SIZE) {
 		s.err = batch_del(b, s.at.key, s.at.klen);
+		*off = (chunk + 1) * CHUNK_SIZE;
 		nr++;
 	}
 	return s.err < 0 ? s.err : nr == max;
@@ -275,10 +276,10 @@ static int delete_rows(struct meta *m, uint64_t ino, uint64_t off, uint64_t end,
 
 int checksums_delete(struct meta *m, uint64_t ino, uint64_t off, uint64_t end, struct batch *b)
 {
-	return delete_rows(m, ino, off, end, SIZE_MAX, b);
+	return delete_rows(m, ino, &off, end, SIZE_MAX, b);
 }
 
-int checksums_delete_some(struct meta *m, uint64_t ino, uint64_t off, uint64_t end)
+static int delete_step(struct meta *m, uint64_t ino, uint64_t *off, uint64_t end)
 {
 	BATCH_SCOPE(b);
 	int more = delete_rows(m, ino, off, end, DELETE_STEP, &b);
@@ -287,11 +288,27 @@ int checksums_delete_some(struct meta *m, uint64_t ino, uint64_t off, uint64_t e
 	return r < 0 ? r : more;
 }
 
-int checksums_remove_file_some(struct meta *m, struct data *d, uint64_t ino)
+int checksums_delete_some(struct meta *m, uint64_t ino, uint64_t off, uint64_t end)
 {
-	int r = checksums_delete_some(m, ino, 0, UINT64_MAX);
+	return delete_step(m, ino, &off, end);
+}
 
-	return r ? r : data_remove_some(d, ino);
+int checksums_remove_file_some(struct meta *m, struct data *d, uint64_t ino,
+			       struct file_removal *place)
+{
+	int r = 0;
+
+	if (place->ino != ino)
+		*place = (struct file_removal){ ino };
+	if (place->off != UINT64_MAX)
+		r = delete_step(m, ino, &place->off, UINT64_MAX);
+	if (!r) {
+		place->off = UINT64_MAX;
+		r = data_remove_some(d, ino);
+	}
+	if (r <= 0)
+		*place = (struct file_removal){ 0 };
+	return r;
 }
 
 /* ---- reading ---- */

@@ -100,7 +100,8 @@ int checksums_delete(struct meta *m, uint64_t ino, uint64_t off, uint64_t end, s
 /* Deletes some of those rows. 1: there are more. Any thread. */
 int checksums_delete_some(struct meta *m, uint64_t ino, uint64_t off, uint64_t end);
 /* One step of removing a backing file and its rows. 1: call it again. Any thread. */
-int checksums_remove_file_some(struct meta *m, struct data *d, uint64_t ino);
+int checksums_remove_file_some(struct meta *m, struct data *d, uint64_t ino,
+			       struct file_removal *place);
 
 /* Compares the block at byte OFF of the file, which BYTES holds, with its checksum in ROW. */
 struct block_check checksum_check(const struct checksums *c, const struct checksum_row *row,

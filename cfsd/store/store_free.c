@@ -34,7 +34,7 @@ static int remove_files(struct freeing *f, struct meta *m, struct data *d, const
 
 	while ((r = batch_next(keys->buf, keys->len, &pos, &item)) > 0) {
 		meta_key_number(item.key, item.klen, META_REMOVED, &ino);
-		while ((r = checksums_remove_file_some(m, d, ino)) > 0 && monotonic_ms() < until)
+		while ((r = checksums_remove_file_some(m, d, ino, &f->removal)) > 0 && monotonic_ms() < until)
 			;
 		if (r < 0)
 			return r;
@@ -76,6 +76,7 @@ int freeing_load(struct freeing *f, const struct fs_view *view)
 	LOCK_SCOPE(&f->trims.lock);
 
 	f->what = FREE_NOTHING;
+	f->removal = (struct file_removal){ 0 };
 	return trims_load(&f->trims, view);
 }
 

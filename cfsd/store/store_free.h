@@ -17,6 +17,7 @@ struct freeing {
 	struct rewrites rewrites;
 	atomic_bool removed; /* there may be Z keys */
 	enum { FREE_NOTHING, FREE_REMOVED, FREE_TRIMMED, FREE_SYNC } what;
+	struct file_removal removal;
 	bool more; /* of the removed that it began with */
 };
 

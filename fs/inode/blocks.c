@@ -93,9 +93,10 @@ static int fill(const struct fs_view *view, struct inode *in, struct range range
 	if (!in->nr_holes || !length(range))
 		return 0;
 	VIEW_SCAN(s, view, KEY_HOLE(in->ino, range.first + 1), VIEW_SAME_NUMBER);
-	struct range hole;
+	struct range hole = { 0 };
 
-	while (view_next(&s) && at_hole(&s, &hole) && hole.first < range.end)
+	/* One more step would pass all the old values of the last hole's key. */
+	while (hole.end < range.end && view_next(&s) && at_hole(&s, &hole) && hole.first < range.end)
 		fill_one(txn, in, hole, range);
 	return s.err;
 }
@@ -103,13 +104,13 @@ static int fill(const struct fs_view *view, struct inode *in, struct range range
 /* RANGE, which counts as written now, is a hole, one with those that it touches. */
 static int dig(const struct fs_view *view, struct inode *in, struct range range, struct txn *txn)
 {
-	struct range all = range, hole;
+	struct range all = range, hole = { 0 };
 
 	in->blocks -= length(range);
 	if (in->nr_holes && length(range)) {
 		VIEW_SCAN(s, view, KEY_HOLE(in->ino, range.first), VIEW_SAME_NUMBER);
 
-		while (view_next(&s) && at_hole(&s, &hole) && hole.first <= range.end) {
+		while (hole.end <= range.end && view_next(&s) && at_hole(&s, &hole) && hole.first <= range.end) {
 			in->blocks += length(common(hole, range)); /* These did not count before. */
 			all = (struct range){ MIN(all.first, hole.first), MAX(all.end, hole.end) };
 			del(txn, in, hole);

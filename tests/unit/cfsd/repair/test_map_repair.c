@@ -308,7 +308,9 @@ static void interrupt_resync(void)
 	in.stamp.epoch = STAMP_NONE;
 	inode_save(&f.txn, &in);
 	cr_assert_eq(meta_commit(store_meta(f.store), &f.txn.meta, false), 0);
-	cr_assert_eq(checksums_remove_file_some(store_meta(f.store), store_data(f.store), INO), 0);
+	cr_assert_eq(checksums_remove_file_some(store_meta(f.store), store_data(f.store), INO,
+						&(struct file_removal){ 0 }),
+		     0);
 	cr_assert_eq(interrupted_make_repaired(f.store, store_position(f.store), "test"), 0);
 	repair();
 }

@@ -74,6 +74,15 @@ void repl_log_reset(struct repl_log *log, struct wire_logpos pos)
 	log->base = log->last = pos;
 }
 
+bool repl_log_expire(struct repl_log *log, uint64_t lsn, size_t kept_bytes)
+{
+	const size_t nr = log->n;
+
+	while (log->bytes > kept_bytes && log->base.lsn < lsn)
+		drop_oldest(log);
+	return log->n < nr;
+}
+
 void repl_log_free(struct repl_log *log)
 {
 	if (!log)

@@ -31,6 +31,12 @@ struct meta_ops {
 	/* How many keys were deleted whose room merge() would give back; that may take long, beside other calls. NULL: none is kept. */
 	size_t (*deleted)(struct meta *m);
 	int (*merge)(struct meta *m);
+	/*
+	 * tidy() compacts the dead keys that slow scans down most. If there are none, it frees the write buffer, which is worth it
+	 * when the store IS_IDLE. It may take long, beside other calls. NULL: there is nothing to tidy.
+	 */
+	bool (*needs_tidying)(struct meta *m, bool is_idle);
+	int (*tidy)(struct meta *m);
 	/* One step of checking the files on the disk (common/leveldb/ldb_scrub.h), beside other calls. NULL: it has none. */
 	int (*scrub)(struct meta *m, struct ldb_scrub *place);
 	void (*close)(struct meta *m);

@@ -25,17 +25,21 @@
 #include "common/leveldb/ldb_log.h"
 #include "common/leveldb/ldb_scrub.h"
 #include "common/leveldb/ldb_synced.h"
+#include "common/leveldb/ldb_waste.h"
 #include "common/leveldb/ldb_written.h"
 #include "common/log.h"
 #include "common/rounds.h"
 #include "fs/kv/batch.h"
+#include "fs/kv/meta_key.h"
 
 /*
  * Caches are small on purpose: an idle server should take little memory, and the kernel caches the tables anyway. The
  * write buffer is taken as it is filled; most of what is written (reply records, directories, files soon removed) is
  * replaced in it before it gets into a table: 16 MiB instead of 4 save a quarter to a half of the CPU time of a change.
  */
-enum { WRITE_BUFFER = 16 << 20, BLOCK_CACHE = 8 << 20, BLOOM_BITS = 10 };
+enum { WRITE_BUFFER = 16 << 20, BLOOM_BITS = 10 };
+/* All stores share one cache of blocks. An idle store keeps a write buffer only up to IDLE_BUFFER. */
+enum { BLOCK_CACHE = 32 << 20, IDLE_BUFFER = 256 << 10 };
 /*
  * Ten million files are some hundred tables, and a read that has to open one first takes three times as long. Open tables keep
  * at most a fifth of the process's descriptors (common/leveldb/ldb_env.cc).
@@ -56,7 +60,6 @@ struct meta_leveldb {
 	leveldb_t *db;
 	leveldb_env_t *env;
 	leveldb_options_t *options;
-	leveldb_cache_t *cache;
 	leveldb_filterpolicy_t *bloom;
 	leveldb_readoptions_t *read;
 	leveldb_writeoptions_t *write;
@@ -72,12 +75,15 @@ struct meta_leveldb {
 	pthread_mutex_t lock;	  /* is held while a batch is written, and guards what follows */
 	struct ldb_place durable; /* what is before it in the logs */
 	size_t unmarked;	  /* bytes since the last mark */
+	size_t untidied;	  /* bytes since the last tidy() */
+	struct ldb_waste waste;
 };
 
 struct meta_iter {
 	struct meta_leveldb *m;
 	leveldb_iterator_t *it;
 	bool started;
+	struct ldb_waste_key at;
 };
 
 /* LevelDB tells nothing but a string. What is not the machine's state is the disk's: -EIO. */
@@ -237,6 +243,7 @@ static int write_batch(struct meta_leveldb *m, const void *batch, size_t len)
 	int r;
 
 	put_mark(m, wb, len);
+	m->untidied += len;
 	while ((r = batch_next(batch, len, &pos, &b)) > 0) {
 		if (b.val)
 			leveldb_writebatch_put(wb, b.key, b.klen, b.val, b.vlen);
@@ -266,8 +273,23 @@ static int ldb_apply(struct meta *meta, const void *batch, size_t len, bool sync
 	return !r && sync ? rounds_join(&m->syncs, sync_logs, m) : r;
 }
 
+/* The step began when the thread had made NR_BEFORE comparisons. */
+static void note_step(struct meta_iter *it, uint64_t nr_before)
+{
+	size_t len = 0;
+	const char *key = leveldb_iter_valid(it->it) ? leveldb_iter_key(it->it, &len) : NULL;
+	const struct ldb_waste_range step = { it->at, ldb_waste_key(key, len), ldb_nr_comparisons() - nr_before };
+
+	it->at = step.to;
+	if (step.nr_comparisons > LDB_WASTE_STEP) {
+		LOCK_SCOPE(&it->m->lock);
+		ldb_waste_add(&it->m->waste, step);
+	}
+}
+
 static int ldb_iter_new(struct meta *meta, const void *from, size_t flen, struct meta_iter **ret_it)
 {
+	const uint64_t nr_before = ldb_nr_comparisons();
 	struct meta_leveldb *m = (struct meta_leveldb *)meta;
 	struct meta_iter *it = calloc(1, sizeof(*it));
 
@@ -275,7 +297,9 @@ static int ldb_iter_new(struct meta *meta, const void *from, size_t flen, struct
 		return -ENOMEM;
 	it->m = m;
 	it->it = leveldb_create_iterator(m->db, m->read);
+	it->at = ldb_waste_key(flen ? from : "", flen);
 	leveldb_iter_seek(it->it, from, flen);
+	note_step(it, nr_before);
 	*ret_it = it;
 	return 0;
 }
@@ -283,10 +307,13 @@ static int ldb_iter_new(struct meta *meta, const void *from, size_t flen, struct
 static int ldb_iter_next(struct meta_iter *it, const void **ret_key, size_t *ret_klen, const void **ret_val,
 			 size_t *ret_vlen)
 {
+	const uint64_t nr_before = ldb_nr_comparisons();
 	char *err = NULL;
 
-	if (it->started && leveldb_iter_valid(it->it))
+	if (it->started && leveldb_iter_valid(it->it)) {
 		leveldb_iter_next(it->it);
+		note_step(it, nr_before);
+	}
 	it->started = true;
 	/* LevelDB skips a block that it cannot read, and the iterator stays valid. */
 	leveldb_iter_get_error(it->it, &err);
@@ -315,7 +342,6 @@ static void ldb_close(struct meta *meta)
 	ldb_synced_close(m->synced_fd);
 	leveldb_options_destroy(m->options);
 	ldb_env_free(m->env);
-	leveldb_cache_destroy(m->cache);
 	leveldb_filterpolicy_destroy(m->bloom);
 	leveldb_readoptions_destroy(m->read);
 	leveldb_writeoptions_destroy(m->write);
@@ -356,6 +382,61 @@ static int ldb_merge(struct meta *meta)
 	return 0;
 }
 
+static bool ldb_needs_tidying(struct meta *meta, bool is_idle)
+{
+	struct meta_leveldb *m = (struct meta_leveldb *)meta;
+	LOCK_SCOPE(&m->lock);
+
+	/* A compaction that meets damage would stop all writes. */
+	return !atomic_load(&meta->unreadable) && !atomic_load(&m->failed) &&
+	       (ldb_waste_worst(&m->waste) || (is_idle && m->untidied > IDLE_BUFFER));
+}
+
+/* All zeros if none is worth a compaction. */
+static struct ldb_waste_range take_worst_range(struct meta_leveldb *m)
+{
+	LOCK_SCOPE(&m->lock);
+	struct ldb_waste_range range = { 0 }, *worst = ldb_waste_worst(&m->waste);
+
+	m->untidied = 0;
+	if (worst) {
+		range = *worst;
+		*worst = (struct ldb_waste_range){ 0 };
+	}
+	return range;
+}
+
+/*
+ * LevelDB first writes its buffer as a table, and never compacts the deepest level of a range. If the table lands there, a second
+ * one must overlap it. That one has the deletion of a key which is too long to exist.
+ */
+static int ldb_tidy(struct meta *meta)
+{
+	struct meta_leveldb *m = (struct meta_leveldb *)meta;
+	const struct ldb_waste_range range = take_worst_range(m);
+	char from[META_KEY_MAX + 1] = { 0 }, to[LDB_WASTE_KEY + 1];
+	size_t from_len = LDB_WASTE_KEY;
+	BATCH_SCOPE(dummy);
+	int r;
+
+	if (!range.nr_comparisons) {
+		leveldb_compact_range(m->db, "", 0, "", 0);
+		return 0;
+	}
+	memcpy(from, range.from.b, LDB_WASTE_KEY);
+	memcpy(to, range.to.b, LDB_WASTE_KEY);
+	to[LDB_WASTE_KEY] = (char)UINT8_MAX;
+	while (from_len && !from[from_len - 1])
+		from_len--;
+	leveldb_compact_range(m->db, from, from_len, to, sizeof(to));
+	r = batch_del(&dummy, from, sizeof(from));
+	if (!r)
+		r = write_batch(m, dummy.buf, dummy.len);
+	if (!r)
+		leveldb_compact_range(m->db, from, from_len, to, sizeof(to));
+	return r;
+}
+
 static int ldb_scrub(struct meta *meta, struct ldb_scrub *place)
 {
 	struct meta_leveldb *m = (struct meta_leveldb *)meta;
@@ -376,16 +457,26 @@ static size_t write_buffer(const char *dir)
 	return part < WRITE_BUFFER_MIN ? WRITE_BUFFER_MIN : part > WRITE_BUFFER ? WRITE_BUFFER : (size_t)part;
 }
 
+static leveldb_cache_t *block_cache;
+
+static void make_block_cache(void)
+{
+	block_cache = leveldb_cache_create_lru(BLOCK_CACHE);
+}
+
 static void set_options(struct meta_leveldb *m, const char *dir)
 {
+	static pthread_once_t once = PTHREAD_ONCE_INIT;
+
 	m->options = leveldb_options_create();
-	m->cache = leveldb_cache_create_lru(BLOCK_CACHE);
+	pthread_once(&once, make_block_cache);
+	leveldb_options_set_comparator(m->options, ldb_counting_comparator());
 	m->bloom = leveldb_filterpolicy_create_bloom(BLOOM_BITS);
 	leveldb_options_set_create_if_missing(m->options, 1);
 	m->write_buffer = write_buffer(dir);
 	leveldb_options_set_write_buffer_size(m->options, m->write_buffer);
 	leveldb_options_set_max_open_files(m->options, OPEN_FILES);
-	leveldb_options_set_cache(m->options, m->cache);
+	leveldb_options_set_cache(m->options, block_cache);
 	/* Half of all lookups are for names that are not there. */
 	leveldb_options_set_filter_policy(m->options, m->bloom);
 	leveldb_options_set_compression(m->options, leveldb_snappy_compression);
@@ -442,6 +533,8 @@ int meta_leveldb_open(const char *dir, struct meta **ret_m)
 		.reserve = ldb_reserve,
 		.deleted = ldb_deleted,
 		.merge = ldb_merge,
+		.needs_tidying = ldb_needs_tidying,
+		.tidy = ldb_tidy,
 		.scrub = ldb_scrub,
 		.close = ldb_close,
 	};

@@ -33,7 +33,7 @@ int free_step(struct volume *v, void (*done)(void *ctx, int status), void *ctx)
 	return r < 0 ? r : 1;
 }
 
-static bool may_free(const struct volume *v)
+bool free_may_work(const struct volume *v)
 {
 	return !v->closed && !v->recovering && !v->resync && !v->store_broken && !v->sync_failed &&
 	       (!v->wanted_ms || volume_now_ms(v) >= v->wanted_ms + WANTED_MS);
@@ -43,7 +43,7 @@ static void freed(void *ctx, int status)
 {
 	struct volume *v = ctx;
 
-	if (!status && may_free(v))
+	if (!status && free_may_work(v))
 		status = free_step(v, freed, v);
 	v->freeing = status > 0;
 	loss_check(v, status);
@@ -92,7 +92,7 @@ void free_removed(struct volume *v)
 	uint64_t now = volume_now_ms(v);
 	bool soon;
 
-	if (v->freeing || !may_free(v))
+	if (v->freeing || !free_may_work(v))
 		return;
 	if (!store_has_removed(v->store)) {
 		merge_deleted(v);

@@ -246,6 +246,12 @@ struct volume {
 	uint64_t free;	     /* and so much was free */
 	size_t deleted;	     /* keys of the metadata, when that was looked at last */
 	uint64_t merge_ms;   /* when the metadata may be merged next, or when that began */
+	struct volume_tidying {
+		uint64_t marked_ms, marked_lsn; /* when the log was looked at last, and its end then */
+		uint64_t changed_ms;		/* when it was last found longer */
+		uint64_t compact_ms;		/* when a compaction may begin, or when it began */
+		bool is_compacting;
+	} tidying; /* tidy.c */
 	struct resync *resync; /* it is being made anew */
 	bool may_discard;      /* the server knows of no damage that this replica could repair */
 	struct wire_logpos repaired_pos; /* of a store that was opened as repaired; the log is empty then */

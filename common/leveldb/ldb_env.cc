@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <leveldb/comparator.h>
 #include <leveldb/env.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -146,7 +147,48 @@ struct PreadEnv : leveldb::EnvWrapper {
 	}
 };
 
+thread_local uint64_t nr_comparisons;
+
+class CountingComparator : public leveldb::Comparator
+{
+	const leveldb::Comparator *plain = leveldb::BytewiseComparator();
+
+	int Compare(const leveldb::Slice &a, const leveldb::Slice &b) const override
+	{
+		nr_comparisons++;
+		return a.compare(b);
+	}
+
+	const char *Name() const override
+	{
+		return plain->Name();
+	}
+
+	void FindShortestSeparator(std::string *start, const leveldb::Slice &limit) const override
+	{
+		plain->FindShortestSeparator(start, limit);
+	}
+
+	void FindShortSuccessor(std::string *key) const override
+	{
+		plain->FindShortSuccessor(key);
+	}
+};
+
 } // namespace
+
+/* leveldb_comparator_t derives from Comparator alone, and the options use nothing else of it. */
+leveldb_comparator_t *ldb_counting_comparator(void)
+{
+	static leveldb::Comparator *const comparator = new CountingComparator;
+
+	return reinterpret_cast<leveldb_comparator_t *>(comparator);
+}
+
+uint64_t ldb_nr_comparisons(void)
+{
+	return nr_comparisons;
+}
 
 int ldb_env_new(leveldb_env_t **ret_env)
 {

@@ -7,6 +7,7 @@
 #define CFS_COMMON_LDB_ENV_H
 
 #include <leveldb/c.h>
+#include <stdint.h>
 
 #ifdef __cplusplus
 #include <leveldb/env.h>
@@ -31,6 +32,10 @@ void ldb_env_free(leveldb_env_t *env);
  * that the calling thread opens from now on take turns only with each other.
  */
 void ldb_env_compact_apart(void);
+
+/* LevelDB's default order of keys, under its name. It counts the comparisons of each thread. */
+leveldb_comparator_t *ldb_counting_comparator(void);
+uint64_t ldb_nr_comparisons(void);
 
 #ifdef __cplusplus
 }

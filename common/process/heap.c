@@ -2,6 +2,8 @@
 #include "common/process/heap.h"
 
 #include <malloc.h>
+#include <stdatomic.h>
+#include <stdbool.h>
 #include <sys/resource.h>
 
 /* Larger than a message with contents, and than all that are under way on one connection. */
@@ -10,6 +12,13 @@ enum { MAPPED_FROM = 16 << 20, KEPT_MAX = 64 << 20 };
 enum { LOOK_MS = 400, IDLE_US = LOOK_MS * 1000 / 20, FAULTS_MIN = 256 };
 /* While there is nothing to give back. */
 enum { RARE_LOOK_MS = 2000 };
+
+static atomic_bool has_freed;
+
+void heap_note_freed(void)
+{
+	atomic_store(&has_freed, true);
+}
 
 static uint64_t us_of(struct timeval tv)
 {
@@ -27,7 +36,7 @@ static void look(uv_timer_t *timer)
 	h->cpu_us = us_of(ru.ru_utime) + us_of(ru.ru_stime);
 	if (h->cpu_us - before >= IDLE_US)
 		return;
-	if (ru.ru_minflt - h->faults < FAULTS_MIN) {
+	if (!atomic_exchange(&has_freed, false) && ru.ru_minflt - h->faults < FAULTS_MIN) {
 		uv_timer_start(timer, look, RARE_LOOK_MS, LOOK_MS);
 		return;
 	}

@@ -140,3 +140,18 @@ Test(repl_log, takes_large_extents_without_a_copy)
 	cr_assert_not(append_block(log, 3, 4200, 4096));
 	repl_log_free(log);
 }
+
+Test(repl_log, expires_old_records_but_keeps_a_tail)
+{
+	struct repl_log *log;
+
+	cr_assert_eq(repl_log_new(8, 1000, &log), 0);
+	for (uint64_t lsn = 1; lsn <= 6; lsn++)
+		cr_assert_eq(append(log, lsn > 1, 1, lsn, "batch", "bytes"), 0);
+	cr_assert(repl_log_expire(log, 2, 20));
+	cr_assert(repl_log_follows(log, at(1, 2)) && !repl_log_has(log, at(1, 2)));
+	cr_assert(repl_log_expire(log, 6, 20));
+	cr_assert(repl_log_has(log, at(1, 5)) && !repl_log_has(log, at(1, 4)));
+	cr_assert_not(repl_log_expire(log, 6, 20));
+	repl_log_free(log);
+}

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cfsd/store/meta.h"
+#include "common/leveldb/ldb_env.h"
 #include "fs/kv/batch.h"
 #include "fs/kv/meta_key.h"
 #include "tests/lib/mem.h"
@@ -200,6 +201,44 @@ Test(meta_leveldb, deleted_keys_give_their_room_back)
 	cr_assert_eq(m->ops->deleted(m), KEYS);
 	m->ops->merge(m);
 	cr_assert_lt(m->ops->reserve(m), 100000);
+	m->ops->close(m);
+	tmpdir_remove(&dir);
+}
+
+static uint64_t comparisons_of_scan(struct meta *m, const char *from, const char *want)
+{
+	const uint64_t before = ldb_nr_comparisons();
+
+	cr_keys(m, from, want);
+	return ldb_nr_comparisons() - before;
+}
+
+Test(meta_leveldb, scans_stop_paying_for_deleted_keys)
+{
+	enum { KEYS = 20000 };
+	struct tmpdir dir;
+	struct meta *m;
+	char key[16];
+
+	tmpdir_make(&dir);
+	cr_assert_eq(meta_leveldb_open(dir.path, &m), 0);
+	change(m, "a", "1", false);
+	change(m, "z", "1", false);
+	/* The first table lands on the deepest level, and the later ones above it. */
+	for (int round = 0; round < 3; round++) {
+		for (int i = 0; i < 2 * KEYS; i++) {
+			sprintf(key, "k%d", i % KEYS);
+			change(m, key, i < KEYS ? "1" : NULL, false);
+		}
+		cr_assert_not(m->ops->needs_tidying(m, false), "no scan has paid yet");
+		cr_assert(m->ops->needs_tidying(m, true), "the write buffer is large");
+		for (int i = 0; i < 100 && !m->ops->needs_tidying(m, false); i++)
+			cr_assert_gt(comparisons_of_scan(m, round ? "a" : "b", round ? "a,z," : "z,"), KEYS);
+		cr_assert(m->ops->needs_tidying(m, false));
+		cr_assert_eq(m->ops->tidy(m), 0);
+		cr_assert_lt(comparisons_of_scan(m, "a", "a,z,"), 100);
+		cr_assert_not(m->ops->needs_tidying(m, true));
+	}
 	m->ops->close(m);
 	tmpdir_remove(&dir);
 }

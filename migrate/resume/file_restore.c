@@ -264,6 +264,9 @@ static int check_closed(struct restoring *s, const struct job_file *f, const str
 	if (d == SAME || !s->conf->checks_closed ||
 	    (S_ISDIR(f->saved.mode) && !(f->flags & FILE_OWN)) || (!f->saved.mode && !by_script))
 		return 0;
+	/* A change inside an older directory gives it a new date too. */
+	if (!f->saved.mode && S_ISDIR(now->mode) && now->btime < s->conf->script_began_ns)
+		return 0;
 	if (!f->saved.mode && f->flags & REPORT_REMOVED && !job_file_is_local(f->path))
 		return s->is_trial ? 0 : set_aside(s, now);
 	if (!f->saved.mode)

@@ -31,8 +31,6 @@ static void expire_records(struct volume *v, uint64_t now)
 	if (fs && fs->nr_in_sync == fs->nr_members &&
 	    repl_log_expire(v->log, t->marked_lsn, KEPT_BYTES))
 		heap_note_freed();
-	if (lsn != t->marked_lsn)
-		t->changed_ms = now;
 	t->marked_ms = now;
 	t->marked_lsn = lsn;
 }
@@ -63,6 +61,10 @@ void tidy_tick(struct volume *v)
 	struct meta *m;
 
 	expire_records(v, now);
+	if (!t->changed_ms || repl_log_last(v->log).lsn != t->changed_lsn) {
+		t->changed_ms = now;
+		t->changed_lsn = repl_log_last(v->log).lsn;
+	}
 	if (t->is_compacting || now < t->compact_ms || !free_may_work(v))
 		return;
 	m = store_meta(v->store);

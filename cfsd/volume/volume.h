@@ -248,7 +248,7 @@ struct volume {
 	uint64_t merge_ms;   /* when the metadata may be merged next, or when that began */
 	struct volume_tidying {
 		uint64_t marked_ms, marked_lsn; /* when the log was looked at last, and its end then */
-		uint64_t changed_ms;		/* when it was last found longer */
+		uint64_t changed_ms, changed_lsn; /* when it last got longer, and its end */
 		uint64_t compact_ms;		/* when a compaction may begin, or when it began */
 		bool is_compacting;
 	} tidying; /* tidy.c */

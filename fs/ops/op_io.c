@@ -9,10 +9,10 @@
 #include "fs/inode/caller.h"
 #include "fs/inode/xattr.h"
 #include "fs/objects/map.h"
+#include "fs/objects/read_parts.h"
 #include "fs/objects/space.h"
 #include "fs/ops/content.h"
 #include "fs/ops/op_impl.h"
-#include "fs/ops/read_parts.h"
 
 /* In one record: the loop stands still for that, here and at the members. */
 enum { COPY_MAX = CHANGE_BYTES_MAX, SHARE_MAX = 256 << 20 };
@@ -69,7 +69,7 @@ int op_read(struct op_env *env, const struct msg_read_req *req, struct msg_read_
 		return 0;
 	if (len > in.size - req->off)
 		len = (size_t)(in.size - req->off);
-	r = len ? read_parts_list(env, &in, req, len, rep) : 0;
+	r = len ? read_parts_list(env->view, env->scratch, &in, req, len, rep) : 0;
 	if (r)
 		return MIN(r, 0);
 	buf = wire_reserve(env->scratch, len);

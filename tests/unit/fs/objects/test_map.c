@@ -10,8 +10,8 @@
 #include "fs/objects/map_edit.h"
 #include "fs/objects/packing.h"
 #include "fs/objects/patches.h"
+#include "fs/objects/read_parts.h"
 #include "fs/objects/translate.h"
-#include "fs/ops/read_parts.h"
 #include "tests/lib/fs_fixture.h"
 
 enum {
@@ -274,10 +274,9 @@ static bool read_by_parts(uint64_t off, uint32_t len, uint32_t flags)
 		.ino = FIRST_INO, .mode = S_IFREG, .size = FILE_BYTES, .layout = INODE_FILE
 	};
 	const struct msg_read_req req = { .off = off, .len = len, .flags = READ_PARTS | flags };
-	struct op_env env = { .view = store_view(f.store), .scratch = &scratch };
 	struct wire_object_part part;
 	struct msg_read_rep rep;
-	const int r = read_parts_list(&env, &in, &req, len, &rep);
+	const int r = read_parts_list(store_view(f.store), &scratch, &in, &req, len, &rep);
 
 	cr_assert_geq(r, 0);
 	if (!r)

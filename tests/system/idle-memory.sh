@@ -11,7 +11,7 @@ memory_mib() { on "$1" sh -c 'awk "/^RssAnon/ { print int(\$2 / 1024) }" /proc/$
 # Each of the three logs had 32 MiB.
 has_shrunk() { (($(memory_mib "$1") <= at_first + 32)); }
 is_healthy() { on node1 cfs status --check >/dev/null; }
-nr_resyncs() { on node3 grep -c 'resync: .*copying' /var/lib/cfs/cfsd.log; }
+nr_resyncs() { lab log node3 | grep -c 'resync: .*copying'; }
 
 lab up 3
 at_first=$(memory_mib node1)

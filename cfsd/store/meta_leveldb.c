@@ -385,11 +385,14 @@ static int ldb_merge(struct meta *meta)
 static bool ldb_needs_tidying(struct meta *meta, bool is_idle)
 {
 	struct meta_leveldb *m = (struct meta_leveldb *)meta;
-	LOCK_SCOPE(&m->lock);
+	bool is_needed;
 
-	/* A compaction that meets damage would stop all writes. */
-	return !atomic_load(&meta->unreadable) && !atomic_load(&m->failed) &&
-	       (ldb_waste_worst(&m->waste) || (is_idle && m->untidied > IDLE_BUFFER));
+	/* A compaction that meets damage would stop all writes. A worker with the lock may be waiting for the disk. */
+	if (atomic_load(&meta->unreadable) || atomic_load(&m->failed) || pthread_mutex_trylock(&m->lock))
+		return false;
+	is_needed = ldb_waste_worst(&m->waste) || (is_idle && m->untidied > IDLE_BUFFER);
+	pthread_mutex_unlock(&m->lock);
+	return is_needed;
 }
 
 /* All zeros if none is worth a compaction. */

@@ -51,6 +51,11 @@ int ldb_sync_names(const char *dir, uint64_t *known);
  * the gap that a power loss has left, and the intent log's replay then skips the missing ones.
  */
 void ldb_cut_at_power_loss(const char *dir, uint64_t boot);
+/*
+ * LevelDB's repair takes every table in the directory. One that a compaction has merged is still there after a crash, and
+ * would bring deleted keys back. This removes those, if the manifest can be read.
+ */
+void ldb_remove_merged_tables(const char *dir);
 /* Is the manifest damaged, while every log and table that exists is intact? Reads them all. */
 bool ldb_lacks_only_manifest(const char *dir);
 /*

@@ -78,20 +78,36 @@ static bool skip_text(const uint8_t **p, const uint8_t *end)
 	return true;
 }
 
-/* One change of the set of files; of it only from which log on LevelDB will read. */
-static void read_edit(const struct ldb_record *rec, uint64_t *first_log)
+enum { TAG_FIRST_LOG = 2, TAG_DELETED_TABLE = 6, TAG_NEW_TABLE = 7 };
+
+struct manifest {
+	uint64_t *deleted; /* tables; 0 stands for one that has only changed its level */
+	size_t nr_deleted;
+	uint64_t first_log; /* that LevelDB will read */
+};
+
+#define MANIFEST_SCOPE(name) _cleanup_free_ struct manifest name = { 0 }
+
+/* One change of the set of files. */
+static void read_edit(const struct ldb_record *rec, struct manifest *m)
 {
 	/* Per tag: n a number, t a text. */
 	static const char *const fields[] = { "", "t", "n", "n", "n", "nt", "nn", "nnntt", "", "n" };
 	const uint8_t *p = rec->data, *end = p + rec->len;
-	uint64_t tag, n = 0;
+	const size_t nr_before = m->nr_deleted;
+	uint64_t tag, n[3] = { 0 };
 
 	while (ldb_get_varint(&p, end, &tag) && tag < ARRAY_LEN(fields)) {
 		for (const char *f = fields[tag]; *f; f++)
-			if (*f == 'n' ? !ldb_get_varint(&p, end, &n) : !skip_text(&p, end))
+			if (*f == 'n' ? !ldb_get_varint(&p, end, &n[f - fields[tag]]) : !skip_text(&p, end))
 				return;
-		if (tag == 2)
-			*first_log = n;
+		if (tag == TAG_FIRST_LOG)
+			m->first_log = n[0];
+		if (tag == TAG_DELETED_TABLE)
+			(void)ARRAY_ADD(m->deleted, m->nr_deleted, n[1]);
+		for (size_t i = nr_before; tag == TAG_NEW_TABLE && i < m->nr_deleted; i++)
+			if (m->deleted[i] == n[1])
+				m->deleted[i] = 0;
 	}
 }
 
@@ -129,7 +145,7 @@ static bool is_manifest_line(const char *text, size_t len)
 }
 
 /* *ret_gap: where the last record is torn, or SIZE_MAX. */
-static int read_manifest(const char *dir, const char *name, uint64_t *first_log, size_t *ret_gap)
+static int read_manifest(const char *dir, const char *name, struct manifest *m, size_t *ret_gap)
 {
 	_cleanup_free_ char *buf = NULL;
 	struct ldb_reader reader;
@@ -148,7 +164,7 @@ static int read_manifest(const char *dir, const char *name, uint64_t *first_log,
 		else if (found == LDB_RECORD && gap != SIZE_MAX)
 			r = damaged(dir, name, gap);
 		else if (found == LDB_RECORD)
-			read_edit(&rec, first_log);
+			read_edit(&rec, m);
 	}
 	ldb_reader_release(&reader);
 	*ret_gap = gap;
@@ -370,7 +386,7 @@ int ldb_mend(const char *dir, uint64_t boot, enum ldb_synced synced)
 	_cleanup_free_ char *name = NULL;
 	struct judge j = { .synced = synced, .boot = boot };
 	struct logs logs = { 0 };
-	uint64_t first_log = 0;
+	MANIFEST_SCOPE(m);
 	size_t len, gap = SIZE_MAX;
 	int r = file_load(dir, "CURRENT", 64, &name, &len);
 
@@ -383,17 +399,17 @@ int ldb_mend(const char *dir, uint64_t boot, enum ldb_synced synced)
 	if (r < 0)
 		return r;
 	name[len - 1] = 0;
-	r = read_manifest(dir, name, &first_log, &gap);
+	r = read_manifest(dir, name, &m, &gap);
 	if (r == -ENOENT)
 		return missing(dir, name);
 	if (!r)
-		r = find_logs(dir, first_log, &logs);
+		r = find_logs(dir, m.first_log, &logs);
 	if (!r)
-		r = check_first_log(dir, first_log, &logs);
+		r = check_first_log(dir, m.first_log, &logs);
 	if (synced == LDB_SYNCED_MARKED)
 		j.durable = ldb_synced_read(dir);
 	if (!r)
-		r = check_synced_length(dir, first_log, j.durable);
+		r = check_synced_length(dir, m.first_log, j.durable);
 	if (!r)
 		r = mend_logs(dir, j, &logs);
 	if (!r && gap != SIZE_MAX)
@@ -412,6 +428,23 @@ void ldb_cut_at_power_loss(const char *dir, uint64_t boot)
 	if (find_logs(dir, 0, &logs) == 0)
 		mend_logs(dir, j, &logs);
 	free(logs.numbers);
+}
+
+void ldb_remove_merged_tables(const char *dir)
+{
+	_cleanup_free_ char *name = NULL;
+	char path[PATH_MAX];
+	MANIFEST_SCOPE(m);
+	size_t len, gap;
+
+	if (file_load(dir, "CURRENT", 64, &name, &len) < 0 || !is_manifest_line(name, len))
+		return;
+	name[len - 1] = 0;
+	if (read_manifest(dir, name, &m, &gap) < 0)
+		return;
+	for (size_t i = 0; i < m.nr_deleted; i++)
+		if (m.deleted[i] && snprintf(path, sizeof(path), "%s/%06" PRIu64 ".ldb", dir, m.deleted[i]) < PATH_MAX)
+			unlink(path);
 }
 
 static bool has_whole_manifest(const char *dir)

@@ -314,6 +314,15 @@ static int note_if_bad(struct store *s, uint64_t ino, uint64_t block)
 	return MIN(r, 0);
 }
 
+/* A write would take the bytes behind the end of the file for none, and confirm zeros there. */
+static int extend_over_damage(struct data *d, uint64_t ino, uint64_t end)
+{
+	uint64_t length = 0;
+	int r = data_length(d, ino, &length);
+
+	return r < 0 || length >= end ? r : d->ops->write(d, ino, "", 1, end - 1);
+}
+
 /* The kernel reads a last block before it changes a part of it, so a bad sector must go first. */
 static int write_blocks(struct data *d, uint64_t ino, const void *bytes, size_t len, uint64_t off)
 {
@@ -357,6 +366,8 @@ int transfer_install(struct store *s, const struct transfer *t, uint64_t size,
 			r = checksums_put(store_checksums(s), t->ino, t->first + i, run, sums + i);
 		for (size_t k = 0; !r && kinds[i] == TRANSFER_DAMAGED && k < run; k++)
 			r = note_if_bad(s, t->ino, t->first + i + k);
+		if (!r && kinds[i] == TRANSFER_DAMAGED)
+			r = extend_over_damage(d, t->ino, MIN(size, off + run * BLOCK_SIZE));
 	}
 	return r;
 }

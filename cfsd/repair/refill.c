@@ -266,11 +266,15 @@ static int take_inode(struct refill *rf, uint64_t ino, const struct batch_item *
 /* Is the file from before the source's position, so that the source would have it? */
 static bool was_removed(const struct refill_source *src, const struct inode *in)
 {
+	struct inode dir;
+
 	if (!S_ISREG(in->mode))
 		return false;
-	/* It has no stamp before its first write. */
+	/* It has no stamp before its first write. Its directory has changed when it was made. */
 	if (!in->stamp.lsn)
-		return src->is_current(src->ctx, KEY_INODE(in->ino));
+		return src->is_current(src->ctx, KEY_INODE(in->ino)) ||
+		       (!in->size && census_find_inode(&src->view, in->parent, &dir) > 0 &&
+			dir.ctime > in->ctime);
 	return in->stamp.epoch == src->pos.epoch ? in->stamp.lsn <= src->pos.lsn :
 						   in->stamp.epoch < src->pos.epoch;
 }

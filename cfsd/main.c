@@ -48,7 +48,7 @@
 #include "wire/rdma/host.h"
 #include "wire/rpc/rpc_latency.h"
 
-enum { STOP_MS = 5000, STUCK_MS = 30000, PID_MAX_LOOK_MS = 1000, MOUNTS_LOOK_MS = 2000 };
+enum { STOP_MS = 5000, STUCK_MS = 30000, PID_MAX_LOOK_MS = 1000, MOUNTS_LOOK_MS = 2000, EXIT_WAIT_MS = 10000, EXIT_LOOK_MS = 20 };
 
 struct program {
 	struct cfsd cfsd; /* first */
@@ -181,6 +181,30 @@ static int load_identity(struct program *d)
 	return r;
 }
 
+/* A process that exits leaves the list of pidof(8) before the kernel closes its files. */
+static bool is_holder_exiting(int lock_fd)
+{
+	char pid[16] = "", path[64], exe[1];
+
+	if (pread(lock_fd, pid, sizeof(pid) - 1, 0) <= 0)
+		return false;
+	snprintf(path, sizeof(path), "/proc/%lu/exe", strtoul(pid, NULL, 10));
+	return readlink(path, exe, sizeof(exe)) < 0 && errno == ENOENT;
+}
+
+/* As flock(2). */
+static int take_lock(int lock_fd)
+{
+	for (unsigned waited_ms = 0; waited_ms < EXIT_WAIT_MS && is_holder_exiting(lock_fd); waited_ms += EXIT_LOOK_MS) {
+		if (flock(lock_fd, LOCK_EX | LOCK_NB) == 0)
+			return 0;
+		if (errno != EWOULDBLOCK)
+			return -1;
+		uv_sleep(EXIT_LOOK_MS);
+	}
+	return flock(lock_fd, LOCK_EX | LOCK_NB);
+}
+
 /* Held as long as the process lives. The file has its pid, for cfs up. */
 static int lock_state(struct program *d)
 {
@@ -188,7 +212,7 @@ static int lock_state(struct program *d)
 
 	snprintf(path, sizeof(path), "%s/cfsd.lock", d->cfsd.state_dir);
 	d->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-	if (d->lock_fd >= 0 && flock(d->lock_fd, LOCK_EX | LOCK_NB) == 0) {
+	if (d->lock_fd >= 0 && take_lock(d->lock_fd) == 0) {
 		/* On a full disk cfsd starts all the same. */
 		if (ftruncate(d->lock_fd, 0) < 0 || dprintf(d->lock_fd, "%d\n", getpid()) < 0)
 			log_debug("cfsd", "cannot write the pid to %s: %s", path, strerror(errno));

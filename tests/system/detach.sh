@@ -39,10 +39,18 @@ for command in 'cfsd | cat' 'x=$(cfsd)' 'cfsd 3>&1 >/dev/null | cat' 'cfsd <&- >
 	must_fail "another cfsd is running" on node1 cfsd
 done
 
+step "a start waits until the kernel has closed the files of the cfsd that has just exited"
+stop
+on node1 sh -c 'setsid -f flock /var/lib/cfs/cfsd.lock sh -c "touch /run/held; sleep 2" </dev/null >/dev/null 2>&1'
+eventually 10 "the lock is held" on node1 test -e /run/held
+piped cfsd || fail "cfsd has not waited for the lock"
+migrated_logs_to /var/lib/cfs/cfsd.log
+
 step "a start that fails says why"
 stop
 on node1 mv /var/lib/cfs/tls /var/lib/cfs/away
 must_fail "certificate cannot be used" on node1 cfsd
+must_fail "at least 32M" on node1 cfsd --memory 1M
 on node1 mv /var/lib/cfs/away /var/lib/cfs/tls
 
 step "a file on standard error is the log"

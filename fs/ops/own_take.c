@@ -15,6 +15,11 @@
 /* An inode with more than this is not worth carrying, and a reply with more takes no further ones. */
 enum { HOLES_MAX = 1024, XATTR_BYTES_MAX = 64 << 10, REPLY_BYTES = 1 << 20 };
 /* So much is promised at a time, but no more than a part of what is left: others must not be refused soon because of it. */
+/*
+ * A mount that creates names all over a directory needs a round trip for each, until it knows their neighbours. So many names cost about
+ * as much as that round trip. In a larger directory, the mount would not come to know enough of them.
+ */
+enum { AHEAD_NAMES = 192, AHEAD_DIR_MAX = 1 << 18 };
 enum { PROMISE_BLOCKS = 16384, PROMISE_INODES = 4096, PROMISE_PART = 4 };
 
 struct taking {
@@ -82,18 +87,23 @@ static int take_entry(struct taking *tk, const struct batch_item *name)
 	return in.owner != tk->req->tenure && may_take(tk, &in) ? take_inode(tk, &in) : 0;
 }
 
-/* Without WHOLE it ends one name behind those whose inodes are wanted: so the mount knows how far there are no others. */
-static int tell_names(struct taking *tk, uint64_t dir, bool whole, uint8_t *ret_to_end)
+/*
+ * Without WHOLE it ends one name behind those whose inodes are wanted: so the mount knows how far there are no others. If the wanted name
+ * is missing, AHEAD more names follow.
+ */
+static int tell_names(struct taking *tk, uint64_t dir, bool whole, unsigned ahead, uint8_t *ret_to_end)
 {
 	const struct meta_key *wanted = KEY_DENTRY(dir, tk->req->entry);
 	VIEW_SCAN(s, tk->env->view, KEY_DENTRY(dir, whole ? "" : tk->req->entry), VIEW_SAME_NUMBER);
 	uint32_t left = 0;
 
 	while (view_next(&s)) {
-		if (s.at.klen == wanted->len && !memcmp(s.at.key, wanted->b, wanted->len))
+		if (s.at.klen == wanted->len && !memcmp(s.at.key, wanted->b, wanted->len)) {
 			left = MIN(tk->req->inodes, OWN_NAMES_MAX);
+			ahead = 0;
+		}
 		s.err = batch_put(tk->keys, s.at.key, s.at.klen, s.at.val, s.at.vlen);
-		if (!left && !whole)
+		if (!left && !whole && !ahead--)
 			return s.err;
 		if (left && !s.err) {
 			left--;
@@ -115,7 +125,9 @@ static int take_named(struct taking *tk, struct msg_take_rep *rep)
 	if (r < 0 || !inode_is_dir(&in))
 		return r;
 	rep->from_start = is_new && in.size <= OWN_NAMES_MAX;
-	return rep->from_start || *tk->req->entry ? tell_names(tk, in.ino, rep->from_start, &rep->to_end) : 0;
+	if (!rep->from_start && !*tk->req->entry)
+		return 0;
+	return tell_names(tk, in.ino, rep->from_start, !is_new && in.size <= AHEAD_DIR_MAX ? AHEAD_NAMES : 0, &rep->to_end);
 }
 
 /* ---- quota ---- */

@@ -19,7 +19,7 @@
 #include "fs/kv/store_keys.h"
 
 /* To end a tenure costs a moment for each inode, and to add a name a moment for each that follows it. */
-enum { INODES_MAX = 32768, BYTES_MAX = 64 << 20, CREDITS_MAX = 256 };
+enum { INODES_MAX = 32768, BYTES_MAX = 64 << 20, CREDITS_MAX = 256, SET_ASIDE_MIN = 4 };
 /* What a view says when it lacks something. No caller gets to see it. */
 enum { LACKING = -EAGAIN };
 
@@ -414,15 +414,43 @@ static int learn_stretch(struct owned *o, struct owned_inode *dir, const struct 
 	return r;
 }
 
-int owned_take(struct owned *o, const struct msg_take_req *req, const struct msg_take_rep *rep)
+/* The names of a directory that follow all new ones. They wait here, so that they move once and not for each new name. */
+struct later_names {
+	struct owned_key **keys;
+	size_t nr;
+};
+
+static void set_aside(struct owned_inode *dir, const struct batch_item *last, struct later_names *later)
 {
-	struct batch_item it, last = { 0 };
+	const size_t first = MIN(place_of(dir, last->key, last->klen) + 1, dir->nr_names), nr = dir->nr_names - first;
+
+	later->keys = nr > SET_ASIDE_MIN ? malloc(nr * sizeof(*later->keys)) : NULL;
+	if (!later->keys)
+		return;
+	later->nr = nr;
+	memcpy(later->keys, dir->keys + first, nr * sizeof(*dir->keys));
+	memmove(dir->keys + first, dir->keys + dir->nr_names, (dir->nr_keys - dir->nr_names) * sizeof(*dir->keys));
+	dir->nr_names -= nr;
+	dir->nr_keys -= nr;
+}
+
+static void put_back(struct owned_inode *dir, const struct later_names *later)
+{
+	if (ARRAY_RESERVE(dir->keys, dir->nr_keys + later->nr))
+		abort(); /* out of memory: names that exist would pass for absent */
+	memmove(dir->keys + dir->nr_names + later->nr, dir->keys + dir->nr_names, (dir->nr_keys - dir->nr_names) * sizeof(*dir->keys));
+	memcpy(dir->keys + dir->nr_names, later->keys, later->nr * sizeof(*dir->keys));
+	dir->nr_names += later->nr;
+	dir->nr_keys += later->nr;
+}
+
+static int learn_keys(struct owned *o, struct wire_blob keys)
+{
+	struct batch_item it;
 	struct owned_inode *in;
 	int r;
 
-	if (rep->nr_inos)
-		owned_use_numbers(o, rep->first_ino, rep->first_ino + rep->nr_inos);
-	for (size_t at = 0; (r = batch_next(rep->keys.p, rep->keys.len, &at, &it)) > 0;) {
+	for (size_t at = 0; (r = batch_next(keys.p, keys.len, &at, &it)) > 0;) {
 		uint64_t ino = meta_key_inode(it.key, it.klen);
 
 		if (!ino) {
@@ -432,11 +460,34 @@ int owned_take(struct owned *o, const struct msg_take_req *req, const struct msg
 			r = in ? set_key(o, in, &it) : -ENOMEM;
 		} else if ((in = owned_find(o, ino))) { /* It may have been given back meanwhile. */
 			r = learn_name(o, in, &it);
-			last = it;
 		}
 		if (r < 0)
 			return r;
 	}
+	return r;
+}
+
+int owned_take(struct owned *o, const struct msg_take_req *req, const struct msg_take_rep *rep)
+{
+	_cleanup_free_ struct later_names later = { 0 };
+	struct owned_inode *in = owned_find(o, req->ino);
+	struct batch_item it, last = { 0 };
+	size_t nr_told = 0;
+	int r;
+
+	if (rep->nr_inos)
+		owned_use_numbers(o, rep->first_ino, rep->first_ino + rep->nr_inos);
+	for (size_t at = 0; batch_next(rep->keys.p, rep->keys.len, &at, &it) > 0;) {
+		if (is_name(it.key) && meta_key_inode(it.key, it.klen)) {
+			last = it;
+			nr_told++;
+		}
+	}
+	if (in && nr_told > 2)
+		set_aside(in, &last, &later);
+	r = learn_keys(o, rep->keys);
+	if (later.nr)
+		put_back(in, &later);
 	in = owned_find(o, req->ino);
 	return !r && in && (last.key || rep->to_end) ? learn_stretch(o, in, req, rep, &last) : r;
 }

@@ -741,7 +741,11 @@ static int apply_checked(struct store *s, const struct record *rec)
 	s->scratch.err = 0;
 	batch_append(&s->scratch, rec->batch, rec->batch_len);
 	store_keys_put_position(&s->scratch, rec->pos);
+	if (!notes_loss)
+		key_journal_add(&s->journal, rec->prev, rec->pos, (struct wire_blob){ rec->batch, (uint32_t)rec->batch_len }, &s->scratch);
+	trims_defer_keys(&s->freeing.trims);
 	r = note_extents(s, rec, &removes);
+	r = trims_add_keys(&s->freeing.trims, &s->scratch) ?: r;
 	if (!r)
 		r = lengths_note(&s->lengths, rec->extents, rec->extents_len, rec->pos.lsn, &s->scratch);
 	if (!r)

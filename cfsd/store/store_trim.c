@@ -33,6 +33,8 @@ static struct trimmed *find(const struct trims *t, uint64_t ino)
 
 static void drop(struct trims *t, struct trimmed *f)
 {
+	if (t->unsaved == f)
+		t->unsaved = NULL;
 	HASH_DEL(t->files, f);
 	free(f->v);
 	free(f);
@@ -69,15 +71,11 @@ static int forget(struct trims *t, struct trimmed *f, struct batch *b)
 	return b->err;
 }
 
-static int save(struct trims *t, struct trimmed *f, struct batch *b)
+static int put_key(const struct trimmed *f, struct batch *b)
 {
-	uint8_t *val;
+	uint8_t *val = malloc(f->n * RANGE_LEN);
 	int r;
 
-	if (!f->n)
-		return forget(t, f, b);
-	t->many |= f->n >= MANY;
-	val = malloc(f->n * RANGE_LEN);
 	if (!val)
 		return -ENOMEM;
 	for (size_t i = 0; i < f->n; i++) {
@@ -87,6 +85,30 @@ static int save(struct trims *t, struct trimmed *f, struct batch *b)
 	r = batch_put_key(b, KEY_TRIMMED(f->ino), val, f->n * RANGE_LEN);
 	free(val);
 	return r;
+}
+
+static int save(struct trims *t, struct trimmed *f, struct batch *b)
+{
+	const struct trimmed *other = t->unsaved == f ? NULL : t->unsaved;
+
+	if (!f->n)
+		return forget(t, f, b);
+	t->many |= f->n >= MANY;
+	if (!t->is_deferring)
+		return put_key(f, b);
+	t->unsaved = f;
+	return other ? put_key(other, b) : 0;
+}
+
+void trims_defer_keys(struct trims *t)
+{
+	t->is_deferring = true;
+}
+
+int trims_add_keys(struct trims *t, struct batch *b)
+{
+	t->is_deferring = false;
+	return t->unsaved ? put_key(TAKE_PTR(t->unsaved), b) : 0;
 }
 
 static int load(struct trims *t, uint64_t ino, const uint8_t *val, size_t vlen)

@@ -25,6 +25,8 @@ struct trims {
 	struct trimmed *files; /* the LEFT first are to be looked at: something may be due there */
 	size_t left;
 	bool many;
+	bool is_deferring;
+	struct trimmed *unsaved; /* its key is still to be added to the batch */
 	uint64_t cut[TRIMS_SYNC_MAX]; /* files that were cut since trims_begin(); with more than fit here, all are synced */
 	size_t nr_cut;
 
@@ -43,6 +45,10 @@ int trims_cut(struct trims *t, uint64_t ino, uint64_t off, uint64_t end, struct 
 /* Before it is written: may wait for a worker, a moment. */
 int trims_written(struct trims *t, uint64_t ino, uint64_t off, uint64_t end, struct batch *b);
 int trims_forget(struct trims *t, uint64_t ino, struct batch *b);
+
+/* Between these two, a run of changes of one file adds its key to B only once. */
+void trims_defer_keys(struct trims *t);
+int trims_add_keys(struct trims *t, struct batch *b);
 
 /* Zeros for what is to go of the LEN bytes at OFF. */
 void trims_mask(const struct trims *t, uint64_t ino, void *buf, size_t len, uint64_t off);

@@ -364,6 +364,7 @@ static int start_cluster(struct cfsd *d)
 static int start_files(struct cfsd *d)
 {
 	struct file_service_host host = { open_store, lease_valid, report, change, want, d, is_current, discard_store, order, floor_of };
+	const size_t memory = d->memory ?: BUDGET_DEFAULT;
 	struct file_service_conf conf = {
 		.loop = &d->loop,
 		.rpc = d->rpc,
@@ -377,14 +378,19 @@ static int start_files(struct cfsd *d)
 		.round_ms = 600000,
 		.rounds_kept = 144,
 		.log_records = 4096,
-		.log_bytes = 32 << 20,
+		.log_bytes = memory / BUDGET_ONE_LOG,
+		.journal_bytes = 1 << 30,
+		.budget = &d->budget,
 		.readers = d->readers,
 		.cramped = d->cramped,
-		.cache_bytes = 16 << 20,
+		.cache_bytes = memory / BUDGET_KEYS,
 		.post_event = post_event,
 		.event_ctx = d,
 	};
 
+	d->budget.logs.limit = memory / BUDGET_LOGS;
+	d->budget.buffers.limit = memory / BUDGET_BUFFERS;
+	meta_leveldb_set_cache(memory / BUDGET_BLOCKS);
 	return lanes_new(&(struct lanes_conf){ .service = conf, .direct_fs = ROOT_FS, .max_threads = CFSD_LANES - 1 }, &host, &d->files);
 }
 

@@ -8,6 +8,7 @@
 
 #include <uv.h>
 
+#include "cfsd/volume/budget.h"
 #include "cluster/identity/state_dir.h"
 
 /* At most so many loops serve filesystems: the main one, and threads (lanes.h). */
@@ -26,6 +27,7 @@ struct cfsd {
 	const char *witness_dir; /* in memory, for cfsd/disk/witness.h; NULL: none */
 	struct node_identity id;
 	unsigned readers, tls_threads;
+	size_t memory; /* cfsd/volume/budget.h; 0: the default */
 	bool cramped; /* as in struct reading_load */
 	struct rdma_host *rdma; /* NULL: TCP only */
 	struct latencies *latencies; /* NULL: nothing is measured */
@@ -44,6 +46,7 @@ struct cfsd {
 	uint32_t *leftovers; /* filesystems of which the disk had a copy at the start, and this node has not been a member since */
 	size_t nr_leftovers;
 	const struct config *config; /* the newest; NULL: none yet */
+	struct budget budget;
 };
 
 /* 0, or -errno with the reason logged: then the process has to end. */

@@ -81,13 +81,14 @@ struct program {
 
 const char *argp_program_version = "cfsd (" PACKAGE_NAME ") " PACKAGE_VERSION;
 
-enum { OPT_FOREGROUND = 'f', OPT_STATE = 's', OPT_LOG = 'l', OPT_READERS = 'r', OPT_RDMA = 256, OPT_TLS_THREADS, OPT_QUORUM };
+enum { OPT_FOREGROUND = 'f', OPT_STATE = 's', OPT_LOG = 'l', OPT_READERS = 'r', OPT_RDMA = 256, OPT_TLS_THREADS, OPT_QUORUM, OPT_MEMORY };
 
 static const struct argp_option options[] = {
 	{ "state-dir", OPT_STATE, "DIR", 0, "State of this node (default $CFS_STATE_DIR, or " STATE_DIR_DEFAULT ")", 0 },
 	{ "log-level", OPT_LOG, "LEVEL", 0, "error, warn, info (default) or debug", 0 },
 	{ "readers", OPT_READERS, "N", 0, "Maximum number of reader threads for a filesystem (default 8)", 0 },
 	{ "tls-threads", OPT_TLS_THREADS, "N", 0, "Maximum number of threads that encrypt bulk data (default 8; 0 with fewer than 4 processors)", 0 },
+	{ "memory", OPT_MEMORY, "SIZE", 0, "Memory for the caches and buffers of all replicas (default 512M)", 0 },
 	{ "rdma", OPT_RDMA, "MODE", 0, "Bulk data over InfiniBand or RoCE: auto (default), off, or require a usable device", 0 },
 	{ "quorum", OPT_QUORUM, "SOURCE", 0, "cfs (default), or corosync: serve only while corosync has a quorum too", 0 },
 	{ "foreground", OPT_FOREGROUND, NULL, 0, "Stay in the foreground, messages on standard error", 0 },
@@ -120,6 +121,7 @@ static int parse_count(const char *text, unsigned max, unsigned *ret_count)
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
 	struct program *d = state->input;
+	uint64_t bytes = 0;
 
 	switch (key) {
 	case OPT_STATE:
@@ -141,6 +143,11 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case OPT_TLS_THREADS:
 		if (parse_count(arg, CFSD_TLS_THREADS_MAX, &d->cfsd.tls_threads) < 0)
 			argp_error(state, "--tls-threads must be a number from 0 to %d, not '%s'", CFSD_TLS_THREADS_MAX, arg);
+		return 0;
+	case OPT_MEMORY:
+		if (input_size(input_of(arg), &bytes) < 0 || bytes < BUDGET_MIN)
+			argp_error(state, "--memory must be a size of at least %zuM, such as 2G, not '%s'", BUDGET_MIN >> 20, arg);
+		d->cfsd.memory = bytes;
 		return 0;
 	case OPT_RDMA:
 		if (rdma_mode_parse(arg, &d->rdma) < 0)

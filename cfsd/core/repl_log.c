@@ -83,6 +83,11 @@ bool repl_log_expire(struct repl_log *log, uint64_t lsn, size_t kept_bytes)
 	return log->n < nr;
 }
 
+size_t repl_log_bytes(const struct repl_log *log)
+{
+	return log->bytes;
+}
+
 void repl_log_free(struct repl_log *log)
 {
 	if (!log)

@@ -25,6 +25,8 @@ void repl_log_reset(struct repl_log *log, struct wire_logpos pos);
 int repl_log_append(struct repl_log *log, const struct record *rec);
 /* Forgets the records up to LSN, while the log has more than KEPT_BYTES. True if there were any. */
 bool repl_log_expire(struct repl_log *log, uint64_t lsn, size_t kept_bytes);
+/* The bytes of all its records. */
+size_t repl_log_bytes(const struct repl_log *log);
 /* The record at LSN, valid until the log changes; NULL when it is not held. */
 const struct record *repl_log_get(const struct repl_log *log, uint64_t lsn);
 /* Is POS a place in this history from which everything that came later is held? */

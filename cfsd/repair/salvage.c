@@ -7,6 +7,7 @@
 
 #include "cfsd/store/copy_state.h"
 #include "cfsd/store/damage.h"
+#include "common/array.h"
 #include "fs/inode/inode.h"
 #include "fs/kv/store_keys.h"
 
@@ -30,9 +31,16 @@ static int is_used(struct store *s, uint64_t ino, struct inode *ret_inode)
 	return r == -ESTALE || r == -EBADMSG ? 0 : r < 0 ? r : has_backing_file(ret_inode);
 }
 
-/* 1: call it again. */
-static int salvage_file(struct salvage *sv, struct store *s, uint64_t ino)
+/* A write needs no durable mark where the inode has no data (cfsd/store/dirty.h). */
+static bool may_have_stray_write(const struct inode *in, uint64_t length)
 {
+	return length > in->size || (length && !in->blocks);
+}
+
+/* 1: call it again. */
+static int salvage_file(struct salvage *sv, struct store *s, const struct data_item *file)
+{
+	const uint64_t ino = file->ino;
 	struct data *d = store_data(s);
 	struct inode in;
 	int r;
@@ -44,6 +52,10 @@ static int salvage_file(struct salvage *sv, struct store *s, uint64_t ino)
 		return r;
 	if (!r && (!sv->keeps_files || ino == INODE_ROOT))
 		return checksums_remove_file_some(store_meta(s), d, ino, &sv->removal);
+	if (sv->only && (!r || !may_have_stray_write(&in, file->size)))
+		return 0;
+	if (sv->only && ARRAY_ADD(sv->only->inodes, sv->only->nr, ino) < 0)
+		return -ENOMEM;
 	/* After a failed sync, pages that never reached the disk count as clean. */
 	if (d->ops->uncache)
 		d->ops->uncache(d, ino, 0, INODE_SIZE_MAX);
@@ -75,13 +87,35 @@ static int salvage_files(struct salvage *sv, struct store *s)
 	int r = 0;
 
 	for (int i = 0; !r && i < STEP_FILES && sv->nr_files; i++) {
-		r = salvage_file(sv, s, sv->files[sv->nr_files - 1].ino);
+		r = salvage_file(sv, s, &sv->files[sv->nr_files - 1]);
 		sv->nr_files -= !r;
 	}
 	if (r || sv->nr_files)
 		return r;
 	sv->phase = SALVAGE_INODES;
 	return store_data(s)->ops->sync(store_data(s), 0);
+}
+
+static void doubt_inode(struct store *s, struct inode *in, struct txn *txn)
+{
+	in->stamp.epoch |= STAMP_DOUBTED;
+	inode_save(txn, in);
+	lengths_replace(store_lengths(s), in->ino, 0, &txn->meta);
+}
+
+/* 1: there are more. */
+static int doubt_listed_inodes(struct salvage *sv, struct store *s, struct txn *txn)
+{
+	for (int i = 0; i < STEP_INODES && sv->nr_done < sv->only->nr; i++) {
+		struct inode in;
+		int r = is_used(s, sv->only->inodes[sv->nr_done++], &in);
+
+		if (r < 0)
+			return r;
+		if (r)
+			doubt_inode(s, &in, txn);
+	}
+	return sv->nr_done < sv->only->nr;
 }
 
 /* 1: there are more. */
@@ -95,12 +129,9 @@ static int doubt_inodes(struct salvage *sv, struct store *s, struct txn *txn)
 		if (!view_next(&scan))
 			return scan.err;
 		sv->next_ino = scan.number + 1;
-		if (inode_decode(scan.number, scan.at.val, scan.at.vlen, &in) < 0 ||
-		    !has_backing_file(&in))
-			continue;
-		in.stamp.epoch |= STAMP_DOUBTED;
-		inode_save(txn, &in);
-		lengths_replace(store_lengths(s), in.ino, 0, &txn->meta);
+		if (!inode_decode(scan.number, scan.at.val, scan.at.vlen, &in) &&
+		    has_backing_file(&in))
+			doubt_inode(s, &in, txn);
 	}
 	return 1;
 }
@@ -108,7 +139,7 @@ static int doubt_inodes(struct salvage *sv, struct store *s, struct txn *txn)
 static int salvage_inodes(struct salvage *sv, struct store *s)
 {
 	struct txn txn = { 0 };
-	int more = doubt_inodes(sv, s, &txn);
+	int more = sv->only ? doubt_listed_inodes(sv, s, &txn) : doubt_inodes(sv, s, &txn);
 	int r = more < 0 ? more : txn_error(&txn);
 
 	if (!r)
@@ -142,14 +173,15 @@ int salvage_step(struct salvage *sv, struct store *s)
 	return r < 0 ? r : 1;
 }
 
-int salvage_finish(struct store *s, struct wire_logpos loss)
+int salvage_finish(const struct salvage *sv, struct store *s, struct wire_logpos loss)
 {
 	BATCH_SCOPE(b);
 	int r;
 
 	store_keys_put_format(&b);
 	store_keys_put_loss(&b, loss);
-	checksums_doubt(store_checksums(s), &b);
+	if (!sv->only)
+		checksums_doubt(store_checksums(s), &b);
 	r = meta_commit(store_meta(s), &b, false);
 	if (!r)
 		r = damage_end_doubt(store_damage(s), store_meta(s));

@@ -16,8 +16,19 @@
 /* The epoch in the stamp of a file whose data a resync has yet to fetch. */
 #define STAMP_NONE UINT64_MAX
 
+struct doubted_files {
+	uint64_t *inodes;
+	size_t nr;
+};
+
 /* All zero at first. */
 struct salvage {
+	/*
+	 * NULL: all files are doubted. Otherwise only these, whose checksums are unconfirmed where
+	 * they have to be. The salvage adds those that have kept a write whose record is lost.
+	 */
+	struct doubted_files *only;
+	size_t nr_done; /* of them */
 	enum { SALVAGE_LIST, SALVAGE_FILES, SALVAGE_INODES } phase;
 	struct data_item *files;
 	size_t nr_files;
@@ -34,6 +45,6 @@ int salvage_step(struct salvage *sv, struct store *s);
 int salvage_sweep(struct store *s);
 /* After the steps, on the store's thread: from now on the store belongs to this boot and to LOSS.
  */
-int salvage_finish(struct store *s, struct wire_logpos loss);
+int salvage_finish(const struct salvage *sv, struct store *s, struct wire_logpos loss);
 
 #endif

@@ -63,8 +63,7 @@ static bool is_stuck(const struct volume *v, ssize_t status)
 	return status == -EIO && repl_config(v->repl)->nr_in_sync == 1;
 }
 
-/* With the keys still in memory, a resync from a dead disk would replace the member's older data with lost blocks. */
-static bool has_dead_disk(const struct volume *v)
+bool copy_serve_has_dead_disk(const struct volume *v)
 {
 	char dir[PATH_MAX];
 
@@ -93,7 +92,7 @@ void copy_serve_keys(struct request *r)
 	const struct msg_copy_keys_req *m = r->msg;
 	struct msg_copy_keys_rep *rep = r->rep;
 
-	if (has_dead_disk(r->v))
+	if (copy_serve_has_dead_disk(r->v))
 		reply_when_committed(r, -EIO);
 	else
 		serve_page(r, m->after, m->max_bytes, &rep->items, &rep->eof);
@@ -189,7 +188,7 @@ void copy_serve_blocks(struct request *r)
 	memset(r->rep, 0, sizeof(struct msg_copy_blocks_rep));
 	if (!s && in.layout != INODE_INLINE)
 		s = describe_blocks(r, &in);
-	if ((s == -EIO || s == -ENODATA || (rep->kinds.len && memchr(rep->kinds.p, TRANSFER_DAMAGED, rep->kinds.len))) && has_dead_disk(r->v)) {
+	if ((s == -EIO || s == -ENODATA || (rep->kinds.len && memchr(rep->kinds.p, TRANSFER_DAMAGED, rep->kinds.len))) && copy_serve_has_dead_disk(r->v)) {
 		reply_when_committed(r, -EIO);
 		return;
 	}
@@ -257,7 +256,7 @@ void copy_serve_replica(struct volume *v, struct rpc_conn *conn, struct rpc_req 
 		r = -EINVAL;
 	else
 		r = buf ? read_stretch(v->store, m->ino, m->off, len, buf, &rep) : -ENOMEM;
-	if (!r && rep.missing && has_dead_disk(v))
+	if (!r && rep.missing && copy_serve_has_dead_disk(v))
 		r = -EIO;
 	rpc_reply(rq, r, &rep);
 }

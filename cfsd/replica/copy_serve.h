@@ -12,5 +12,7 @@ void copy_serve_data(struct request *r);
 void copy_serve_blocks(struct request *r);
 /* Any whole copy answers this one, at once. */
 void copy_serve_replica(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq, const void *msg);
+/* With the keys still in memory, a resync from a dead disk would replace the member's older data with lost blocks. */
+bool copy_serve_has_dead_disk(const struct volume *v);
 
 #endif

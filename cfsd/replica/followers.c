@@ -142,7 +142,7 @@ void follower_accept(struct volume *v, const struct repl_action *a)
 	if (!f || !f->attach)
 		return;
 	log_info("fs", "%s: replicating to node %u from position %" PRIu64 "%s", v->name, a->node, a->pos.lsn,
-		 a->mode == REPL_MODE_COPY ? ", copying everything" : "");
+		 a->mode == REPL_MODE_COPY ? ", after a resync" : "");
 	rpc_reply(f->attach, 0, &rep);
 	f->attach = NULL;
 	rollback_note_joined(v);

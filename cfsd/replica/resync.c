@@ -14,6 +14,8 @@
  * here. So data on its way is never taken for good, nor forgotten when its inode is gone by the next time. A marked store
  * is never served from (repl.h).
  *
+ * Where the journals allow it, the pages have only the keys that have changed (catch_up.h). An interrupted copy never does that.
+ *
  * Of a file that has changed, only the blocks whose checksums differ are fetched (block_transfer.h). From a server of an older version,
  * it is fetched whole and without checksums. After lost writes every file counts as changed (salvage.h).
  *
@@ -29,10 +31,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
-#include <sys/stat.h>
 
 #include "cfsd/core/pace.h"
+#include "cfsd/disk/key_journal.h"
 #include "cfsd/repair/block_transfer.h"
+#include "cfsd/replica/catch_up.h"
 #include "cfsd/store/copy_state.h"
 #include "cfsd/store/damage.h"
 #include "cfsd/volume/errand.h"
@@ -40,16 +43,13 @@
 #include "cfsd/volume/room_io.h"
 #include "cfsd/store/store_length.h"
 #include "cfsd/repair/salvage.h"
+#include "cfsd/replica/resync_page.h"
 #include "cfsd/replica/resync_prepare.h"
 #include "cfsd/replica/resync_spool.h"
 #include "cfsd/replica/verify.h"
 #include "cluster/config/config_spread.h"
-#include "common/array.h"
 #include "common/cleanup.h"
 #include "common/log.h"
-#include "fs/kv/txn.h"
-#include "fs/inode/inode.h"
-#include "fs/kv/meta_key.h"
 #include "wire/errors.h"
 
 enum { PAGE_BYTES = 1 << 20, DATA_BYTES = 1 << 20, CALL_MS = 10000, FETCHES = 8, APPLY_SLICE = 64, REMOVES = 256 };
@@ -67,11 +67,6 @@ struct fetch {
 	struct known_sums known;
 };
 
-struct wanted_file {
-	uint64_t ino, size;
-	enum transfer_base base;
-};
-
 struct resync {
 	struct volume *v; /* holds a reference while refs > 0 */
 	uint64_t epoch;
@@ -82,16 +77,10 @@ struct resync {
 	struct spool spool;
 	uint64_t nr_spooled, nr_applied;
 
-	uint8_t after[META_KEY_MAX];
-	size_t after_len;
-	bool eof;
-	struct batch page;  /* what will be applied when the data of its inodes is here */
-	struct txn unsure;  /* these inodes without their stamps, applied before */
-	struct wanted_file *fetched; /* of this page: whose data is to be fetched */
-	uint64_t *stale;	     /* whose data is to go before */
-	uint64_t *kept;		     /* whose data is here already, as far as the backing file is whole */
-	size_t nr_fetched, nr_stale, nr_kept;
-	size_t next_fetched, next_stale, next_kept; /* the first entry of each that is still to do */
+	struct catch_up *catch_up; /* NULL: all keys are fetched */
+	bool is_listing;
+	struct resync_page page;
+	size_t next_fetched, next_stale, next_kept; /* the first entry of each of the page's lists that is still to do */
 	struct file_removal removal; /* of the stale file */
 	struct fetch fetches[FETCHES];
 	unsigned nr_busy, nr_refusals;
@@ -100,9 +89,10 @@ struct resync {
 	uint64_t due_us; /* Nothing more is asked for before then. */
 
 	uv_timer_t slice;
-	uint64_t key_bytes, keys, files, bytes, started_ms, logged_ms;
+	uint64_t key_bytes, files, bytes, started_ms, logged_ms;
 };
 
+static void list_changes(struct resync *rs);
 static void next_page(struct resync *rs);
 static void next_fetches(struct resync *rs);
 
@@ -115,12 +105,9 @@ static void unref(struct resync *rs)
 	for (size_t i = 0; i < FETCHES; i++)
 		wire_writer_release(&rs->fetches[i].known.sums);
 	spool_close(&rs->spool);
-	batch_release(&rs->page);
-	txn_release(&rs->unsure);
-	free(rs->fetched);
-	free(rs->stale);
-	free(rs->kept);
+	resync_page_release(&rs->page);
 	verify_release(&rs->verify);
+	catch_up_free(rs->catch_up);
 	free(rs);
 	volume_unref(v);
 }
@@ -176,7 +163,7 @@ static void progress(struct resync *rs)
 		return;
 	rs->logged_ms = now;
 	log_info("resync", "%s: %" PRIu64 " keys seen, %" PRIu64 " files and %" PRIu64 " MiB fetched, %" PRIu64
-		 " records waiting", rs->v->name, rs->keys, rs->files, rs->bytes >> 20, rs->nr_spooled - rs->nr_applied);
+		 " records waiting", rs->v->name, rs->page.nr_seen, rs->files, rs->bytes >> 20, rs->nr_spooled - rs->nr_applied);
 }
 
 /* WHAT: the reason for the log, if no worker can be started. */
@@ -265,7 +252,7 @@ static void complete(struct resync *rs)
 		return;
 	}
 	log_info("resync", "%s: complete at %" PRIu64 ", and verified: %" PRIu64 " keys, %" PRIu64 " files and %" PRIu64
-		 " MiB fetched, %" PRIu64 " records, %" PRIu64 " ms", v->name, pos.lsn, rs->keys, rs->files,
+		 " MiB fetched, %" PRIu64 " records, %" PRIu64 " ms", v->name, pos.lsn, rs->page.nr_seen, rs->files,
 		 rs->bytes >> 20, rs->nr_applied, volume_now_ms(v) - rs->started_ms);
 	repl_log_reset(v->log, pos);
 	v->distrust = v->sync_failed = false;
@@ -343,16 +330,36 @@ static void durable(void *ctx, int status)
 	unref(rs);
 }
 
+/* Some of its entries may be of records that this resync has undone. */
+static int clear_journal(struct store *s)
+{
+	struct journal_trim all = { 0 };
+	int more = 1, r = 0;
+
+	while (!r && more) {
+		BATCH_SCOPE(b);
+
+		more = key_journal_trim(store_view(s), &all, &b);
+		r = more < 0 ? more : meta_commit(store_meta(s), &b, false);
+	}
+	return r;
+}
+
 /* Data was written below the store. */
 static int sync_everything(struct store *s, void *ctx)
 {
-	int r = salvage_sweep(s);
+	const struct resync *rs = ctx;
+	int r = rs->catch_up ? 0 : salvage_sweep(s);
 
+	if (!r)
+		r = clear_journal(s);
 	if (!r)
 		r = store_data(s)->ops->sync(store_data(s), 0);
 	if (!r)
 		r = store_sync(s, 0);
-	return r < 0 ? r : verify_keys(&((struct resync *)ctx)->verify, store_meta(s));
+	if (r < 0)
+		return r;
+	return rs->catch_up ? verify_listed_keys(&rs->verify, store_meta(s), &rs->catch_up->keys) : verify_keys(&rs->verify, store_meta(s));
 }
 
 /* ---- data ---- */
@@ -373,9 +380,9 @@ static void end_fetch(struct fetch *f, uint64_t length)
 {
 	struct resync *rs = f->rs;
 
-	lengths_replace(store_lengths(rs->v->store), f->ino, MIN(length, f->size), &rs->page);
+	lengths_replace(store_lengths(rs->v->store), f->ino, MIN(length, f->size), &rs->page.keys);
 	if (f->lost_end)
-		lengths_put_missing(f->ino, f->lost_off, f->lost_end, &rs->page);
+		lengths_put_missing(f->ino, f->lost_off, f->lost_end, &rs->page.keys);
 	if (f->base != TRANSFER_BASE_NONE)
 		damage_retry(store_damage(rs->v->store), f->ino, 0, UINT64_MAX);
 	rs->files++;
@@ -558,7 +565,7 @@ static void resume(uv_timer_t *timer)
 	struct resync *rs = timer->data;
 
 	if (!rs->nr_busy) {
-		next_page(rs);
+		(rs->is_listing ? list_changes : next_page)(rs);
 		return;
 	}
 	for (size_t i = 0; i < FETCHES && !rs->over; i++)
@@ -569,13 +576,13 @@ static void resume(uv_timer_t *timer)
 static void apply_page(struct resync *rs)
 {
 	struct meta *m = store_meta(rs->v->store);
-	int r = rs->page.err;
+	int r = rs->page.keys.err;
 
-	if (!r && rs->page.len)
-		r = m->ops->apply(m, rs->page.buf, rs->page.len, false);
+	if (!r && rs->page.keys.len)
+		r = m->ops->apply(m, rs->page.keys.buf, rs->page.keys.len, false);
 	if (r < 0)
 		fail(rs, "metadata cannot be stored", r);
-	else if (rs->eof)
+	else if (rs->page.eof)
 		start_work(rs, sync_everything, durable, "the copy cannot be made durable");
 	else
 		next_page(rs);
@@ -609,8 +616,8 @@ static void verify_page(struct resync *rs)
 
 static void next_fetches(struct resync *rs)
 {
-	for (size_t i = 0; !rs->over && i < FETCHES && rs->next_fetched < rs->nr_fetched; i++) {
-		const struct wanted_file *file = &rs->fetched[rs->next_fetched];
+	for (size_t i = 0; !rs->over && i < FETCHES && rs->next_fetched < rs->page.nr_fetched; i++) {
+		const struct wanted_file *file = &rs->page.fetched[rs->next_fetched];
 		struct fetch *f = &rs->fetches[i];
 
 		if (f->busy)
@@ -627,164 +634,18 @@ static void next_fetches(struct resync *rs)
 
 /* ---- keys ---- */
 
-static int want_data(struct resync *rs, struct inode *in, enum transfer_base base)
+/* MSG is the reply to copy_values or to copy_keys. */
+static int take_page(struct resync *rs, const void *msg)
 {
-	bool is_new = !transfer_can_update(rs->v->store, in->ino);
-	int r = ARRAY_ADD(rs->fetched, rs->nr_fetched, (struct wanted_file){ in->ino, in->size, is_new ? TRANSFER_BASE_NONE : base });
+	const struct msg_copy_values_rep *values = msg;
+	const struct msg_copy_keys_rep *range = msg;
+	const size_t len = rs->catch_up ? values->items.len : range->items.len;
 
-	/* What is there is of another time, and of use only as far as checksums can show it equal. */
-	if (!r && is_new)
-		r = ARRAY_ADD(rs->stale, rs->nr_stale, in->ino);
-	if (r < 0)
-		return r;
-	in->stamp.epoch = base == TRANSFER_BASE_SAME_STAMP ? in->stamp.epoch | STAMP_DOUBTED : STAMP_NONE;
-	inode_save(&rs->unsure, in);
-	return txn_error(&rs->unsure);
-}
-
-/* We may have a backing file of the inode, and the server has none. */
-static int drop_data(struct resync *rs, uint64_t ino)
-{
-	int r = ARRAY_ADD(rs->stale, rs->nr_stale, ino);
-
-	damage_retry(store_damage(rs->v->store), ino, 0, UINT64_MAX);
-	return r < 0 ? r : lengths_replace(store_lengths(rs->v->store), ino, 0, &rs->page);
-}
-
-/* Is our data of the inode what their key says? OURS may be NULL. */
-static int check_inode(struct resync *rs, uint64_t ino, const struct batch_item *theirs, const void *ours, size_t ours_len)
-{
-	struct inode them, us;
-	bool known;
-	int r = inode_decode(ino, theirs->val, theirs->vlen, &them);
-
-	if (r < 0 || !S_ISREG(them.mode))
-		return r;
-	known = ours && inode_decode(ino, ours, ours_len, &us) == 0;
-	/* The data is among the keys; what we have of it in a file was before. */
-	if (them.layout == INODE_INLINE && !ours)
-		return ARRAY_ADD(rs->stale, rs->nr_stale, ino);
-	if (them.layout == INODE_INLINE)
-		return !known || us.layout != INODE_INLINE ? drop_data(rs, ino) : 0;
-	if (known && us.stamp.epoch == them.stamp.epoch && us.stamp.lsn == them.stamp.lsn)
-		return ARRAY_ADD(rs->kept, rs->nr_kept, ino);
-	if (known && us.stamp.epoch == (them.stamp.epoch | STAMP_DOUBTED) && us.stamp.lsn == them.stamp.lsn)
-		return want_data(rs, &them, TRANSFER_BASE_SAME_STAMP);
-	return want_data(rs, &them, TRANSFER_BASE_OTHER);
-}
-
-static int take_key(struct resync *rs, const struct batch_item *theirs, const void *ours, size_t ours_len)
-{
-	uint64_t ino;
-	int r = 0;
-
-	rs->keys++;
-	verify_note_key(&rs->verify, theirs->key, theirs->klen, theirs->val, theirs->vlen);
-	if (meta_key_number(theirs->key, theirs->klen, META_INODE, &ino))
-		r = check_inode(rs, ino, theirs, ours, ours_len);
-	if (r < 0 || (ours && ours_len == theirs->vlen && !memcmp(ours, theirs->val, ours_len)))
-		return r;
-	return batch_put(&rs->page, theirs->key, theirs->klen, theirs->val, theirs->vlen);
-}
-
-static int drop_key(struct resync *rs, const void *key, size_t klen)
-{
-	uint64_t ino;
-	int r = 0;
-
-	if (copy_state_is_key(key, klen))
-		return 0;
-	if (meta_key_number(key, klen, META_INODE, &ino))
-		r = drop_data(rs, ino);
-	return r < 0 ? r : batch_del(&rs->page, key, klen);
-}
-
-/* Our keys, in step with the server's page. */
-struct cursor {
-	struct meta *m;
-	struct meta_iter *it;
-	const void *key, *val;
-	size_t klen, vlen;
-	int state; /* 1: at a key, 0: at the end, -errno */
-};
-
-static void cursor_next(struct cursor *c)
-{
-	struct batch_item at = { 0 };
-
-	c->state = lengths_iter_next(c->m, &c->it, &at);
-	c->key = at.key;
-	c->klen = at.klen;
-	c->val = at.val;
-	c->vlen = at.vlen;
-}
-
-static int merge_page(struct resync *rs, struct cursor *c, const struct wire_blob *items)
-{
-	struct batch_item b;
-	size_t pos = 0;
-	int r;
-
-	while ((r = batch_next(items->p, items->len, &pos, &b)) > 0) {
-		int order = -1;
-
-		if (!b.val || b.klen > META_KEY_MAX)
-			return -EBADMSG;
-		while (c->state > 0 && (order = meta_key_compare(c->key, c->klen, b.key, b.klen)) < 0) {
-			r = drop_key(rs, c->key, c->klen);
-			if (r < 0)
-				return r;
-			cursor_next(c);
-		}
-		if (c->state < 0)
-			return c->state;
-		if (c->state > 0 && !order) {
-			r = take_key(rs, &b, c->val, c->vlen);
-			cursor_next(c);
-		} else {
-			r = take_key(rs, &b, NULL, 0);
-		}
-		if (r < 0)
-			return r;
-		memcpy(rs->after, b.key, b.klen);
-		rs->after_len = b.klen;
-	}
-	/* After their last key of all, everything of ours is stale. */
-	while (!r && rs->eof && c->state > 0) {
-		r = drop_key(rs, c->key, c->klen);
-		cursor_next(c);
-	}
-	return c->state < 0 ? c->state : r;
-}
-
-static int take_page(struct resync *rs, const struct msg_copy_keys_rep *rep)
-{
-	struct cursor c = { .m = store_meta(rs->v->store) };
-	uint8_t from[META_KEY_MAX + 1] = { 0 };
-	int r;
-
-	/* The first key after the last one seen. */
-	memcpy(from, rs->after, rs->after_len);
-	r = c.m->ops->iter_new(c.m, from, rs->after_len ? rs->after_len + 1 : 0, &c.it);
-	if (r < 0)
-		return r;
-	cursor_next(&c);
-	rs->page.len = 0;
-	txn_clear(&rs->unsure);
-	copy_state_put_mixed(&rs->page);
-	copy_state_put_mixed(&rs->unsure.meta);
-	rs->nr_fetched = rs->next_fetched = rs->nr_stale = rs->next_stale = 0;
-	rs->nr_kept = rs->next_kept = 0;
-	rs->eof = rep->eof;
-	rs->key_bytes += rep->items.len;
-	count_bytes(rs, rep->items.len);
-	r = merge_page(rs, &c, &rep->items);
-	c.m->ops->iter_free(c.it);
-	if (!r && !rs->eof && !rep->items.len)
-		r = -EBADMSG;
-	if (!r && rs->nr_fetched)
-		r = c.m->ops->apply(c.m, rs->unsure.meta.buf, rs->unsure.meta.len, false);
-	return r;
+	rs->next_fetched = rs->next_stale = rs->next_kept = 0;
+	rs->key_bytes += len;
+	count_bytes(rs, len);
+	rs->page.store = rs->v->store;
+	return rs->catch_up ? resync_page_take_values(&rs->page, rs->catch_up, values) : resync_page_take_range(&rs->page, range);
 }
 
 /* In a worker: a file of many pieces takes its time. One step. */
@@ -793,8 +654,8 @@ static int remove_some(struct store *s, void *ctx)
 	struct resync *rs = ctx;
 	int r = 0;
 
-	for (size_t n = 0; !r && n < REMOVES && rs->next_stale < rs->nr_stale; n++) {
-		r = checksums_remove_file_some(store_meta(s), store_data(s), rs->stale[rs->next_stale], &rs->removal);
+	for (size_t n = 0; !r && n < REMOVES && rs->next_stale < rs->page.nr_stale; n++) {
+		r = checksums_remove_file_some(store_meta(s), store_data(s), rs->page.stale[rs->next_stale], &rs->removal);
 		rs->next_stale += !r;
 	}
 	return r < 0 ? r : 0;
@@ -806,8 +667,8 @@ static int check_some(struct store *s, void *ctx)
 	struct resync *rs = ctx;
 	int r = 0;
 
-	for (size_t n = 0; !r && n < REMOVES && rs->next_kept < rs->nr_kept; n++)
-		r = lengths_verify(store_lengths(s), rs->kept[rs->next_kept++]);
+	for (size_t n = 0; !r && n < REMOVES && rs->next_kept < rs->page.nr_kept; n++)
+		r = lengths_verify(store_lengths(s), rs->page.kept[rs->next_kept++]);
 	return r;
 }
 
@@ -818,7 +679,7 @@ static void removed(void *ctx, int status)
 	struct resync *rs = ctx;
 
 	if (!rs->over && status == -ENODATA)
-		status = lengths_save_missing(store_lengths(rs->v->store), rs->kept[rs->next_kept - 1]);
+		status = lengths_save_missing(store_lengths(rs->v->store), rs->page.kept[rs->next_kept - 1]);
 	if (!rs->over && status < 0)
 		fail(rs, "old data cannot be checked or removed", status);
 	else if (!rs->over)
@@ -828,9 +689,9 @@ static void removed(void *ctx, int status)
 
 static void remove_stale(struct resync *rs)
 {
-	bool checks = rs->next_kept < rs->nr_kept;
+	bool checks = rs->next_kept < rs->page.nr_kept;
 
-	if (!checks && rs->next_stale == rs->nr_stale)
+	if (!checks && rs->next_stale == rs->page.nr_stale)
 		next_fetches(rs);
 	else
 		start_work(rs, checks ? check_some : remove_some, removed, "old data cannot be checked or removed");
@@ -856,15 +717,38 @@ static void next_page(struct resync *rs)
 {
 	struct msg_copy_keys_req m = { .fs = rs->v->fs,
 				       .epoch = rs->epoch,
-				       .after = { rs->after, (uint32_t)rs->after_len },
+				       .after = { rs->page.after, (uint32_t)rs->page.after_len },
 				       .max_bytes = PAGE_BYTES };
-	int r = must_pause(rs) ? 0 : ask_server(rs, MSG_copy_keys, &m, keys_done, rs);
+	struct msg_copy_values_req values = { .fs = m.fs, .epoch = m.epoch };
+	int r;
 
+	if (must_pause(rs))
+		return;
+	if (rs->catch_up)
+		values.keys = catch_up_next_keys(rs->catch_up);
+	r = rs->catch_up ? ask_server(rs, MSG_copy_values, &values, keys_done, rs) : ask_server(rs, MSG_copy_keys, &m, keys_done, rs);
 	if (r < 0)
 		fail(rs, "metadata cannot be fetched", r);
 }
 
 /* ---- beginning, giving up ---- */
+
+static int finish_list(struct store *s, void *ctx)
+{
+	(void)s;
+	return catch_up_finish(((struct resync *)ctx)->catch_up);
+}
+
+static void begin_pages(void *ctx, int status)
+{
+	struct resync *rs = ctx;
+
+	if (!rs->over && status < 0)
+		fail(rs, "the changed keys cannot be listed", status);
+	else if (!rs->over)
+		next_page(rs);
+	unref(rs);
+}
 
 static void prepared(void *ctx, int status)
 {
@@ -872,9 +756,64 @@ static void prepared(void *ctx, int status)
 
 	if (!rs->over && status < 0)
 		fail(rs, "old data cannot be checked or freed", status);
+	else if (!rs->over && rs->catch_up)
+		start_work(rs, finish_list, begin_pages, "the changed keys cannot be listed");
 	else if (!rs->over)
 		next_page(rs);
 	unref(rs);
+}
+
+static void prepare_data(struct resync *rs)
+{
+	struct volume *v = rs->v;
+
+	log_info("resync", "%s: copying from node %u at %" PRIu64 ": %s", v->name, v->following.node, rs->from.lsn,
+		 rs->catch_up ? "only what has changed" : "comparing all files");
+	rs->is_listing = false;
+	rs->refs++;
+	resync_prepare_data(v, rs->catch_up ? &rs->catch_up->doubted : NULL, &rs->over, prepared, rs);
+}
+
+/* STATUS 1: the server has more. After any error all keys are fetched, which fails too if the server is gone. */
+static void changes_merged(void *ctx, int status)
+{
+	struct resync *rs = ctx;
+
+	if (status < 0)
+		catch_up_free(TAKE_PTR(rs->catch_up));
+	if (!rs->over)
+		(status > 0 ? list_changes : prepare_data)(rs);
+	unref(rs);
+}
+
+static int merge_changes(struct store *s, void *ctx)
+{
+	return catch_up_merge(((struct resync *)ctx)->catch_up, s);
+}
+
+static void changes_done(void *ctx, int status, const void *msg)
+{
+	struct resync *rs = ctx;
+
+	if (rs->over || asks_again(rs, status)) {
+		unref(rs);
+		return;
+	}
+	status = status ?: catch_up_take(rs->catch_up, msg) ?: errand_work(rs->v, merge_changes, changes_merged, rs);
+	if (status < 0)
+		changes_merged(rs, status);
+}
+
+static void list_changes(struct resync *rs)
+{
+	struct msg_copy_changes_req m = { .fs = rs->v->fs, .epoch = rs->epoch };
+	int r = catch_up_ask(rs->catch_up, rs->v->store, &m) ?: ask_server(rs, MSG_copy_changes, &m, changes_done, rs);
+
+	rs->is_listing = true;
+	if (r < 0) {
+		rs->refs++;
+		changes_merged(rs, r);
+	}
 }
 
 int resync_start(struct volume *v, uint64_t epoch, struct wire_logpos pos)
@@ -886,15 +825,19 @@ int resync_start(struct volume *v, uint64_t epoch, struct wire_logpos pos)
 	/* A worker that frees data of removed inodes goes by keys that it has read. */
 	if (!r && (v->nr_workers || v->recovering))
 		r = -EBUSY;
-	if (!r)
+	if (!r) {
+		rs->catch_up = catch_up_new(v, pos);
 		r = resync_prepare_store(v);
+	}
 	v->wanted_ms = r < 0 ? volume_now_ms(v) : 0;
 	if (r < 0) {
 		/* Busy: a worker has the store, the next attempt is soon. */
 		if (r != -EBUSY)
 			log_error("resync", "%s: cannot start the resync: %s", v->name, strerror(-r));
-		if (rs)
+		if (rs) {
 			spool_close(&rs->spool);
+			catch_up_free(rs->catch_up);
+		}
 		free(rs);
 		return r;
 	}
@@ -903,15 +846,12 @@ int resync_start(struct volume *v, uint64_t epoch, struct wire_logpos pos)
 	rs->from = rs->spooled = pos;
 	rs->refs = 2;
 	rs->started_ms = rs->logged_ms = volume_now_ms(v);
-	batch_init(&rs->page);
-	txn_init(&rs->unsure);
+	resync_page_init(&rs->page, &rs->verify);
 	uv_timer_init(v->svc->conf.loop, &rs->slice);
 	rs->slice.data = rs;
 	v->refs++;
 	v->resync = rs;
-	log_info("resync", "%s: copying from node %u at %" PRIu64, v->name, v->following.node, pos.lsn);
-	rs->refs++;
-	resync_prepare_data(v, &rs->over, prepared, rs);
+	(rs->catch_up ? list_changes : prepare_data)(rs);
 	return 0;
 }
 

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "cfsd/store/copy_state.h"
-#include "cfsd/repair/salvage.h"
 #include "cfsd/volume/errand.h"
 #include "cfsd/volume/free.h"
 #include "cfsd/volume/room_io.h"
@@ -102,14 +101,14 @@ static void salvage(void *ctx, int status)
 			return;
 	}
 	if (!r)
-		r = salvage_finish(v->store, v->following.loss);
+		r = salvage_finish(&p->salvage, v->store, v->following.loss);
 	if (!r)
 		v->distrust = false;
 	free_removed_data(p, r);
 }
 
-void resync_prepare_data(struct volume *v, const bool *is_over, void (*done)(void *ctx, int status),
-			 void *ctx)
+void resync_prepare_data(struct volume *v, struct doubted_files *only, const bool *is_over,
+			 void (*done)(void *ctx, int status), void *ctx)
 {
 	struct preparation *p = malloc(sizeof(*p));
 
@@ -119,7 +118,8 @@ void resync_prepare_data(struct volume *v, const bool *is_over, void (*done)(voi
 	}
 	*p = (struct preparation){ .v = v, .is_over = is_over, .done = done, .ctx = ctx };
 	p->salvage.keeps_files = v->has_only_some_inodes;
-	if (were_writes_lost(v))
+	p->salvage.only = only;
+	if (were_writes_lost(v) || (only && only->nr))
 		salvage(p, 1);
 	else
 		free_removed_data(p, 0);

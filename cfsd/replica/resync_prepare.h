@@ -3,15 +3,16 @@
 #ifndef CFS_CFSD_RESYNC_PREPARE_H
 #define CFS_CFSD_RESYNC_PREPARE_H
 
+#include "cfsd/repair/salvage.h"
 #include "cfsd/volume/volume.h"
 
 /* Marks the store as being copied. It may be opened again, or replaced by an empty one. */
 int resync_prepare_store(struct volume *v);
 /*
  * Then workers salvage it if writes were lost (salvage.h), and free its removed data. They stop
- * when *IS_OVER is set. DONE is called exactly once, perhaps at once.
+ * when *IS_OVER is set. DONE is called exactly once, perhaps at once. ONLY is as in struct salvage.
  */
-void resync_prepare_data(struct volume *v, const bool *is_over, void (*done)(void *ctx, int status),
-			 void *ctx);
+void resync_prepare_data(struct volume *v, struct doubted_files *only, const bool *is_over,
+			 void (*done)(void *ctx, int status), void *ctx);
 
 #endif

@@ -85,3 +85,19 @@ int verify_keys(const struct verify *vf, struct meta *m)
 	m->ops->iter_free(it);
 	return r < 0 ? r : sum == vf->key_sum ? 0 : -EILSEQ;
 }
+
+int verify_listed_keys(const struct verify *vf, struct meta *m, const struct batch *keys)
+{
+	struct batch_item it;
+	uint64_t sum = 0;
+
+	for (size_t at = 0; batch_next(keys->buf, keys->len, &at, &it) > 0;) {
+		VIEW_VALUE(val);
+		int r = m->ops->get(m, it.key, it.klen, &val.p, &val.len);
+
+		if (r < 0 && r != -ENOENT)
+			return r;
+		sum += r ? 0 : verify_sum_of_key(it.key, it.klen, val.p, val.len);
+	}
+	return sum == vf->key_sum ? 0 : -EILSEQ;
+}

@@ -29,5 +29,7 @@ bool verify_has_data(const struct verify *vf);
 int verify_data(struct verify *vf, struct data *d);
 /* The store must have the noted keys, and no others but those of copy_state.h. */
 int verify_keys(const struct verify *vf, struct meta *m);
+/* The same among those that the batch KEYS names. */
+int verify_listed_keys(const struct verify *vf, struct meta *m, const struct batch *keys);
 
 #endif

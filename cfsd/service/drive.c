@@ -25,6 +25,7 @@
 #include "cfsd/volume/data_loss.h"
 #include "cfsd/volume/disk_sync.h"
 #include "cfsd/volume/free.h"
+#include "cfsd/volume/journal_trim.h"
 #include "cfsd/volume/tidy.h"
 #include "cfsd/clients/grown.h"
 #include "cfsd/replica/heal.h"
@@ -345,8 +346,8 @@ static void on_tick(uv_timer_t *timer)
 {
 	static void (*const chores[])(struct volume *v) = {
 		volume_check_lease, tick_core, loss_hand_over, loss_free_copy, loss_adopt_lengths, background_sync_tick,
-		free_removed, tidy_tick, rollback_tick, report, move_io_tick, serve_tick, sync_tick, heal_tick, repair_tick, scrub_tick,
-		meta_check_tick, recover_tick, data_loss_tick, snapshot_tick, spreading_tick,
+		free_removed, tidy_tick, journal_trim_tick, rollback_tick, report, move_io_tick, serve_tick, sync_tick, heal_tick, repair_tick,
+		scrub_tick, meta_check_tick, recover_tick, data_loss_tick, snapshot_tick, spreading_tick,
 	};
 	struct volume *v = timer->data;
 

@@ -10,6 +10,7 @@
 #include "cfsd/objects/fetch.h"
 #include "cfsd/objects/spreading.h"
 #include "cfsd/quota/cap_io.h"
+#include "cfsd/replica/catch_up.h"
 #include "cfsd/replica/copy_serve.h"
 #include "cfsd/replica/donors.h"
 #include "cfsd/disks/disks.h"
@@ -60,6 +61,8 @@ static const struct message_kind kinds[] = {
 	{ .type = MSG_quota_recall, .needs = NEEDS_ADMISSION, .run = cap_io_recall },
 	{ .type = MSG_repl_attach, .needs = NEEDS_SERVER, .run = follower_attach },
 	{ .type = MSG_copy_keys, .needs = NEEDS_SERVER, .run = copy_serve_keys },
+	{ .type = MSG_copy_changes, .needs = NEEDS_SERVER, .run = catch_up_serve_changes },
+	{ .type = MSG_copy_values, .needs = NEEDS_SERVER, .run = catch_up_serve_values },
 	{ .type = MSG_read_keys, .needs = NEEDS_ADMISSION, .run = copy_serve_read_keys },
 	{ .type = MSG_copy_data, .needs = NEEDS_SERVER, .run = copy_serve_data },
 	{ .type = MSG_copy_blocks, .needs = NEEDS_SERVER, .run = copy_serve_blocks },

@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "cfsd/store/store_length.h"
+#include "common/array.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/hash.h"
@@ -400,6 +401,16 @@ int dirty_walk(struct dirty *d, dirty_fn *fn, void *ctx)
 
 	for (const struct dirty_file *f = d->files; !r && f; f = f->hh.next)
 		r = f->span.from == NONE ? 0 : fn(ctx, f->ino, f->span.from);
+	return r;
+}
+
+int dirty_list(struct dirty *d, uint64_t **inodes, size_t *nr)
+{
+	LOCK_SCOPE(&d->lock);
+	int r = d->state != DIRTY_ON || d->covers_all;
+
+	for (const struct dirty_file *f = d->files; !r && f; f = f->hh.next)
+		r = ARRAY_ADD(*inodes, *nr, f->ino);
 	return r;
 }
 

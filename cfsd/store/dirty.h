@@ -85,6 +85,8 @@ uint64_t dirty_durable_length(struct dirty *d, uint64_t ino);
 typedef int dirty_fn(void *ctx, uint64_t ino, uint64_t from);
 /* Returns FN's last result, or 1 if any block may have an unsynced write. */
 int dirty_walk(struct dirty *d, dirty_fn *fn, void *ctx);
+/* Appends the marked files to the array *INODES. 1: any file may have an unsynced write. */
+int dirty_list(struct dirty *d, uint64_t **inodes, size_t *nr);
 /* Adds to B the end of all marks. They must be loaded again once it is applied. */
 int dirty_forget(struct dirty *d, struct batch *b);
 

@@ -37,6 +37,7 @@ struct meta_ops {
 	 */
 	bool (*needs_tidying)(struct meta *m, bool is_idle);
 	int (*tidy)(struct meta *m);
+	size_t (*buffered)(struct meta *m); /* about the bytes in that buffer */
 	/* One step of checking the files on the disk (common/leveldb/ldb_scrub.h), beside other calls. NULL: it has none. */
 	int (*scrub)(struct meta *m, struct ldb_scrub *place);
 	void (*close)(struct meta *m);
@@ -56,6 +57,8 @@ int meta_commit(struct meta *m, const struct batch *b, bool sync);
 /* Makes all that was applied durable. */
 int meta_sync(struct meta *m);
 
+/* The size of the block cache that all stores share. Only before the first is opened. */
+void meta_leveldb_set_cache(size_t bytes);
 /* DIR is created. -EIO, -EBADMSG: damaged, with the reason logged. */
 int meta_leveldb_open(const char *dir, struct meta **ret_m);
 /* Makes one that is damaged a store of what can be read of it. Reads all of it. */

@@ -75,7 +75,7 @@ struct meta_leveldb {
 	pthread_mutex_t lock;	  /* is held while a batch is written, and guards what follows */
 	struct ldb_place durable; /* what is before it in the logs */
 	size_t unmarked;	  /* bytes since the last mark */
-	size_t untidied;	  /* bytes since the last tidy() */
+	atomic_size_t untidied;	  /* bytes since the last tidy(); is also read without the lock */
 	struct ldb_waste waste;
 };
 
@@ -395,6 +395,15 @@ static bool ldb_needs_tidying(struct meta *meta, bool is_idle)
 	return is_needed;
 }
 
+/* LevelDB does not tell when it has emptied the buffer by itself. */
+static size_t ldb_buffered(struct meta *meta)
+{
+	struct meta_leveldb *m = (struct meta_leveldb *)meta;
+	const size_t bytes = atomic_load(&m->untidied);
+
+	return bytes < m->write_buffer ? bytes : m->write_buffer;
+}
+
 /* All zeros if none is worth a compaction. */
 static struct ldb_waste_range take_worst_range(struct meta_leveldb *m)
 {
@@ -461,10 +470,16 @@ static size_t write_buffer(const char *dir)
 }
 
 static leveldb_cache_t *block_cache;
+static size_t block_cache_bytes = BLOCK_CACHE;
+
+void meta_leveldb_set_cache(size_t bytes)
+{
+	block_cache_bytes = bytes;
+}
 
 static void make_block_cache(void)
 {
-	block_cache = leveldb_cache_create_lru(BLOCK_CACHE);
+	block_cache = leveldb_cache_create_lru(block_cache_bytes);
 }
 
 static void set_options(struct meta_leveldb *m, const char *dir)
@@ -535,6 +550,7 @@ int meta_leveldb_open(const char *dir, struct meta **ret_m)
 		.iter_free = ldb_iter_free,
 		.reserve = ldb_reserve,
 		.deleted = ldb_deleted,
+		.buffered = ldb_buffered,
 		.merge = ldb_merge,
 		.needs_tidying = ldb_needs_tidying,
 		.tidy = ldb_tidy,
@@ -574,6 +590,7 @@ int meta_leveldb_repair(const char *dir)
 	if (r < 0)
 		return r;
 	ldb_cut_at_power_loss(dir, m->boot);
+	ldb_remove_merged_tables(dir);
 	/* The repair may give the number of a lost log to a new one. */
 	unlinkat(m->dir, LDB_SYNCED_FILE, 0);
 	r = ldb_void_damaged_records(dir);

@@ -23,6 +23,7 @@
 #include "cfsd/store/store_free.h"
 #include "cfsd/store/store_length.h"
 #include "cfsd/store/store_redo.h"
+#include "cfsd/disk/key_journal.h"
 #include "cfsd/disk/witness.h"
 #include "common/cleanup.h"
 #include "common/fault.h"
@@ -51,6 +52,7 @@ struct store {
 	struct dirty dirty;
 	struct unsynced unsynced;
 	struct intent_log intent_log;
+	struct key_journal journal;
 	struct witness *witness; /* may be NULL */
 };
 
@@ -92,6 +94,11 @@ struct dirty *store_dirty(struct store *s)
 struct witness *store_witness(struct store *s)
 {
 	return s->witness;
+}
+
+struct key_journal *store_journal(struct store *s)
+{
+	return &s->journal;
 }
 
 bool store_is_unreadable(const struct store *s)
@@ -179,6 +186,8 @@ static int load(struct store *s)
 		r = checksums_load(&s->checksums);
 	if (!r)
 		r = damage_load(&s->damage, s->meta);
+	if (!r)
+		r = key_journal_load(&s->journal, &s->view, s->pos);
 	return r < 0 ? r : freeing_load(&s->freeing, &s->view);
 }
 
@@ -404,9 +413,20 @@ static int view_seek(void *files, uint64_t ino, uint64_t off, bool hole, uint64_
 	return r;
 }
 
+/* A hole in the backing file under a checksum is damage. */
+static uint64_t view_blank_end(void *files, uint64_t ino, uint64_t off, uint64_t end)
+{
+	uint64_t data = end, row;
+	int r = view_seek(files, ino, off, false, &data);
+
+	if ((r < 0 && r != -ENXIO) || data <= off || checksums_next_row(store_meta(files), ino, off, &row) < 0)
+		return off;
+	return MAX(off, MIN(MIN(data, row), end));
+}
+
 static void make_view(struct store *s)
 {
-	static const struct fs_disk disk = { view_check, view_shares, view_is_scattered, view_seek };
+	static const struct fs_disk disk = { view_check, view_shares, view_is_scattered, view_seek, view_blank_end };
 
 	s->view = meta_view(s->meta);
 	s->view.files = s;
@@ -515,6 +535,11 @@ static int find_loss(struct store *s, const struct intent_contents *log, const s
 bool store_has_true_marks(struct store *s)
 {
 	return s->damage.doubt != DOUBT_OLD_SUMS && boot_note_load(s->meta) != BOOT_NOTE_REPAIRED;
+}
+
+bool store_has_only_lost_power(struct store *s)
+{
+	return boot_note_load(s->meta) == BOOT_NOTE_OTHER_BOOT && store_has_true_marks(s) && !checksums_is_doubt_forbidden(s->meta);
 }
 
 static int note_shortened_files(struct store *s, const struct intent_contents *log)
@@ -645,6 +670,7 @@ void store_detach(struct store *s, struct meta **ret_meta, struct data **ret_dat
 	unsynced_release(&s->unsynced);
 	dirty_release(&s->dirty);
 	batch_release(&s->scratch);
+	key_journal_release(&s->journal);
 	trims_release(&s->freeing.trims);
 	lengths_release(&s->lengths);
 	damage_release(&s->damage);
@@ -732,7 +758,8 @@ static int note_extents(struct store *s, const struct record *rec, bool *ret_rem
 	return r < 0 ? r : checksum_update_finish(&sums, rec->extents, rec->extents_len, &s->scratch);
 }
 
-static int apply_checked(struct store *s, const struct record *rec)
+/* After a record that notes a loss, the data of any file may differ between replicas. So it breaks the journal. */
+static int apply_checked(struct store *s, const struct record *rec, bool notes_loss)
 {
 	bool removes = false;
 	int r;
@@ -786,7 +813,7 @@ static int apply_records(struct store *s, const struct record *rec, size_t nr)
 		r = fault_hit(FAULT_store_apply);
 	if (r < 0)
 		return r;
-	r = apply_checked(s, rec);
+	r = apply_checked(s, rec, loss.epoch != s->loss.epoch || loss.lsn != s->loss.lsn);
 	/* So a filesystem answers that has shut down. It will drop its cache. */
 	if (r == -EIO || r == -EROFS)
 		witness_note_loss(s->witness);

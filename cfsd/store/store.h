@@ -52,6 +52,7 @@ struct checksums;
 struct damage;
 struct dirty;
 struct intent_log;
+struct key_journal;
 struct lengths;
 struct witness;
 struct store; /* owns meta and data */
@@ -107,6 +108,7 @@ struct damage *store_damage(struct store *s);
 struct intent_log *store_intent_log(struct store *s);
 struct dirty *store_dirty(struct store *s);
 struct witness *store_witness(struct store *s);
+struct key_journal *store_journal(struct store *s);
 
 /* How large the disk is, and what may still be stored here: without what keeps the store itself alive on a full disk. */
 int store_space(struct store *s, uint64_t *ret_total, uint64_t *ret_free);
@@ -155,6 +157,8 @@ int store_recover(struct store *s, uint64_t epoch);
 int store_doubt_checksums(struct store *s, struct batch *b);
 /* Do the marks of unsynced writes (dirty.h) belong to these backing files, and is none lost? */
 bool store_has_true_marks(struct store *s);
+/* Is a power loss the only reason to distrust it, so that those marks say what may be wrong? */
+bool store_has_only_lost_power(struct store *s);
 /* The position at which a loss was noted last: acknowledged changes before it may be missing. {0,0}: none. */
 struct wire_logpos store_loss(const struct store *s);
 /* Durable: metadata, and the data of INO (0: of every inode written since the last time). Worker thread safe. */

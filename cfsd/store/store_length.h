@@ -18,12 +18,6 @@
 
 #include "cfsd/store/store_trim.h"
 
-/* The number behind the letter V in all these keys; no inode has it. */
-#define LENGTHS_NUMBER UINT64_MAX
-/* Such a key; KIND is a letter. Other parts of the store keep their local keys here too. */
-#define KEY_LOCAL(kind, ino) \
-	meta_key_add(meta_key_add(KEY_OF(META_REWRITTEN, LENGTHS_NUMBER), kind, 1), ino, 8)
-
 /* The attempts to fetch something from other replicas. */
 struct heal_attempts {
 	uint64_t first_ms, failed_ms, next_ms;

@@ -5,6 +5,7 @@
 #include <sys/param.h>
 #include <sys/stat.h>
 
+#include "cfsd/disk/key_journal.h"
 #include "cfsd/store/copy_state.h"
 #include "cfsd/store/damage.h"
 #include "cfsd/store/dirty.h"
@@ -91,20 +92,36 @@ int store_doubt_checksums(struct store *s, struct batch *b)
 	return r > 0 ? checksums_doubt(store_checksums(s), b) : r;
 }
 
+/* Without this entry, the other replicas compare all files. */
+static int add_to_journal(struct store *s, struct wire_logpos pos, struct batch *b)
+{
+	_cleanup_free_ uint64_t *inodes = NULL;
+	size_t nr = 0;
+
+	if (!store_has_only_lost_power(s) || dirty_list(store_dirty(s), &inodes, &nr))
+		return 0;
+	return key_journal_add_recovery(store_journal(s), store_position(s), pos, inodes, nr, b);
+}
+
 int store_recover(struct store *s, uint64_t epoch)
 {
 	struct wire_logpos pos = { .epoch = epoch, .lsn = store_position(s).lsn + STORE_SKIPPED };
 	struct fs_counters counters = store_view(s)->counters;
 	BATCH_SCOPE(b);
 	int r = intent_log_end(store_intent_log(s));
+	size_t len;
 
 	if (!r)
 		r = recover_data(s);
 	counters.next_ino += STORE_SKIPPED;
 	store_keys_put_counters(&b, &counters);
 	store_keys_put_loss(&b, pos);
+	len = b.len;
 	if (!r)
 		r = store_doubt_checksums(s, &b);
+	/* If all checksums are doubted, only a comparison of all files confirms them. */
+	if (!r && b.len == len)
+		r = add_to_journal(s, pos, &b);
 	dirty_forget(store_dirty(s), &b);
 	store_keys_put_position(&b, pos);
 	if (!r)

@@ -12,6 +12,7 @@
 #include "cluster/lease/lease.h"
 #include "wire/rpc/rpc.h"
 
+struct budget;
 struct event_draft;
 
 struct file_service_host {
@@ -53,6 +54,9 @@ struct file_service_conf {
 	uint32_t rounds_kept; /* 144 */
 	size_t log_records; /* 4096: recent records kept for members that were away */
 	size_t log_bytes; /* 32 MiB */
+	uint64_t journal_bytes; /* 1 GiB: the most of one replica (cfsd/disk/key_journal.h); 0: it
+				   has none */
+	struct budget *budget; /* of the whole node; NULL: only each replica has limits */
 	unsigned readers; /* threads, at most (reading.h); 0: the loop reads everything */
 	bool cramped; /* as in struct reading_load */
 	size_t cache_bytes; /* 16 MiB: of keys that were read lately */

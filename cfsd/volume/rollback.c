@@ -108,7 +108,7 @@ static struct wire_logpos load_note(struct volume *v, bool *ret_was_in_sync)
 /* Its files may be of different moments, so its data stamps prove nothing either. */
 static void distrust(struct volume *v)
 {
-	int r = v->distrust ? 0 : copy_state_note_lost(v->store);
+	int r = copy_state_note_lost(v->store);
 
 	if (r < 0)
 		log_error("fs", "%s: cannot record on disk that this copy went back in time: %s",

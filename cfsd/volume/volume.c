@@ -13,6 +13,7 @@
 #include "cfsd/disks/disks.h"
 #include "cfsd/store/copy_state.h"
 #include "cfsd/store/store_repair.h"
+#include "cfsd/volume/budget.h"
 #include "cluster/config/times.h"
 #include "common/log.h"
 #include "common/nsec.h"
@@ -184,6 +185,13 @@ bool volume_may_answer(const struct volume *v)
 
 /* ---- opening the copy ---- */
 
+void volume_update_journal(struct volume *v)
+{
+	/* A worker reads it while it recovers the store. */
+	if (!v->recovering && !v->resync && v->svc->conf.journal_bytes && v->svc->config->level >= KEY_JOURNAL_LEVEL)
+		store_journal(v->store)->is_on = true;
+}
+
 /* Of the very first epoch, alone, and empty: the filesystem is to be made. */
 static bool is_to_be_made(const struct volume *v, const struct config_fs *fs)
 {
@@ -238,6 +246,7 @@ static int open_store(struct volume *v, const struct config_fs *fs, uint32_t *re
 		r = settle_damage(v, fs, r);
 	if (r < 0)
 		return r;
+	volume_update_journal(v);
 	r = copy_state_power_lost(v->store, &lost);
 	if (!r && is_to_be_made(v, fs)) {
 		log_info("fs", "%s: making the filesystem", v->name);
@@ -277,6 +286,7 @@ int volume_reopen(struct volume *v, enum store_how how, enum store_how if_damage
 		v->reopen_error = r;
 		return r;
 	}
+	volume_update_journal(v);
 	v->distrust |= copy_state_power_lost(v->store, &lost) < 0 || lost;
 	v->store_broken = v->sync_failed = v->loss_noted = false;
 	v->checking = (struct checking){ 0 };
@@ -360,6 +370,10 @@ int volume_new(struct file_service *svc, const struct config_fs *fs, uv_timer_cb
 void volume_halt(struct volume *v)
 {
 	v->closed = true;
+	if (v->svc->conf.budget) {
+		budget_note(&v->svc->conf.budget->logs, &v->tidying.log_bytes, 0);
+		budget_note(&v->svc->conf.budget->buffers, &v->tidying.buffer_bytes, 0);
+	}
 	uv_timer_stop(&v->tick);
 	uv_timer_stop(&v->turn);
 	uv_timer_stop(&v->walk);

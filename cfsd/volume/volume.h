@@ -12,6 +12,7 @@
 #include "cfsd/core/lock.h"
 #include "cfsd/core/meter.h"
 #include "cfsd/core/move.h"
+#include "cfsd/disk/key_journal.h"
 #include "cfsd/store/reading.h"
 #include "cfsd/core/read_wait.h"
 #include "cfsd/core/repl.h"
@@ -250,8 +251,15 @@ struct volume {
 		uint64_t marked_ms, marked_lsn; /* when the log was looked at last, and its end then */
 		uint64_t changed_ms, changed_lsn; /* when it last got longer, and its end */
 		uint64_t compact_ms;		/* when a compaction may begin, or when it began */
+		uint64_t flush_ms;		/* the same for one that the budget asks for */
+		size_t log_bytes, buffer_bytes; /* as the budget knows them */
 		bool is_compacting;
 	} tidying; /* tidy.c */
+	struct {
+		uint64_t marked_ms, marked_lsn, expired_lsn, look_ms;
+		struct journal_trim trim; /* a worker's, while it is trimming */
+		bool is_trimming;
+	} journal; /* journal_trim.c */
 	struct resync *resync; /* it is being made anew */
 	bool may_discard;      /* the server knows of no damage that this replica could repair */
 	struct wire_logpos repaired_pos; /* of a store that was opened as repaired; the log is empty then */
@@ -347,6 +355,8 @@ int volume_apply(struct volume *v, const struct record *rec);
 int volume_apply_soon(struct volume *v, const struct record *rec);
 int volume_catch_up(struct volume *v);
 void volume_give_up(struct volume *v);
+/* Turns the journal of its store on, once the cluster's level allows that. */
+void volume_update_journal(struct volume *v);
 
 /* Asks for the lease again, and posts an event when it has ended or is back. */
 void volume_check_lease(struct volume *v);

@@ -80,6 +80,9 @@ struct meta_key {
 #define KEY_QUOTA(type, id) meta_key_add(meta_key_add(KEY_KIND(META_QUOTA), type, 1), id, 4)
 #define KEY_POOL(type, id) meta_key_add(meta_key_add(KEY_KIND(META_POOL), type, 1), id, 4)
 #define KEY_PROMISE(session, type, id) meta_key_add(meta_key_add(KEY_OF(META_PROMISE, session), type, 1), id, 4)
+/* A key that only one replica has; KIND is a letter. No inode has the number behind its letter V (cfsd/store/store_length.c). */
+#define LENGTHS_NUMBER UINT64_MAX
+#define KEY_LOCAL(kind, ino) meta_key_add(meta_key_add(KEY_OF(META_REWRITTEN, LENGTHS_NUMBER), kind, 1), ino, 8)
 /* WHAT: see fs/kv/store_keys.h and cfsd/store/copy_state.c. */
 #define KEY_SYSTEM(what) meta_key_add_name(KEY_KIND(META_SYSTEM), what)
 

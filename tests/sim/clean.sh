@@ -42,6 +42,9 @@ timeout 1200 "$sim" --seed 816262737
 # A node restarts and discards its damaged metadata for a resync, whose source is then restored.
 timeout 1200 "$sim" --seed 39 --scenario crossed/manifest,old-backup
 # A write changes a part of a block that only one replica has intact, and all lose power.
+timeout 1200 "$sim" --seed 81 --scenario crossed
+timeout 1200 "$sim" --seed 877 --scenario crossed
+timeout 1200 "$sim" --seed 200
 timeout 1200 "$sim" --seed 672265864
 # A read of several pages waits for a tier that is down.
 timeout 1200 "$sim" --seed 672266380

@@ -30,7 +30,7 @@ enum { JOBS_MAX = 256 };
 
 /* In memory that all workers share. */
 struct totals {
-	_Atomic uint64_t seeds, virtual_us, calls, changes, local, lost, objects[NR_OBJECT_COUNTS];
+	_Atomic uint64_t seeds, virtual_us, calls, changes, local, lost, catch_ups, salvages, objects[NR_OBJECT_COUNTS];
 };
 
 struct args {
@@ -144,6 +144,8 @@ static bool run_seed(const struct args *a, uint64_t seed)
 	a->totals->changes += result.changes.all;
 	a->totals->local += result.changes.local;
 	a->totals->lost += result.changes.lost;
+	a->totals->catch_ups += result.changes.catch_ups;
+	a->totals->salvages += result.changes.salvages;
 	for (size_t i = 0; i < NR_OBJECT_COUNTS; i++)
 		a->totals->objects[i] += result.changes.objects[i];
 	if (!ok)
@@ -220,7 +222,7 @@ static double seconds(struct timeval t)
 static void print_objects(const struct totals *t)
 {
 	static const char *const words[NR_OBJECT_COUNTS] = { "uploads", "direct reads", "moves", "fetches", "inline rows", "rows written back",
-							     "cuts", "deletions", "swept", "tier puts", "tier gets" };
+							     "cuts", "deletions", "swept", "tier puts", "tier gets", "repacks" };
 
 	for (size_t i = 0; i < NR_OBJECT_COUNTS; i++)
 		fprintf(stderr, "%s %" PRIu64 " %s", i ? "," : "objects:", (uint64_t)t->objects[i], words[i]);
@@ -243,6 +245,9 @@ static void print_speed(const struct totals *t, struct timeval began)
 	if (t->changes)
 		fprintf(stderr, "%" PRIu64 " changes; mounts made %" PRIu64 " of them by themselves, and lost %" PRIu64 " of those\n",
 			(uint64_t)t->changes, (uint64_t)t->local, (uint64_t)t->lost);
+	if (t->catch_ups)
+		fprintf(stderr, "%" PRIu64 " resyncs fetched only changes, %" PRIu64 " of them after a power loss\n", (uint64_t)t->catch_ups,
+			(uint64_t)t->salvages);
 	if (t->objects[COUNT_UPLOADS] || t->objects[COUNT_MOVES])
 		print_objects(t);
 }

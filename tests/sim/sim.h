@@ -31,12 +31,14 @@ enum object_count {
 	COUNT_SWEPT,
 	COUNT_TIER_PUTS,
 	COUNT_TIER_GETS,
+	COUNT_REPACKS,
 	NR_OBJECT_COUNTS
 };
 
 /* Of calls that changed something: all, those that a mount carried out by itself, and those of them that were lost. */
 struct sim_changes {
 	uint64_t all, local, lost;
+	uint64_t catch_ups, salvages; /* resyncs that fetched only changes; those of them after a power loss */
 	uint64_t objects[NR_OBJECT_COUNTS];
 };
 

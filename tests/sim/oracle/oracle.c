@@ -245,6 +245,7 @@ int __wrap_store_apply(struct store *s, const struct record *rec)
 {
 	struct state *known;
 
+	catch_ups_compare_keys(s);
 	if (!is_judged(s))
 		return apply_and_watch(s, rec);
 	known = history_find(history, rec->pos);

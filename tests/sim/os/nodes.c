@@ -48,6 +48,11 @@ int __wrap_lanes_new(const struct lanes_conf *conf, const struct file_service_ho
 		((struct node *)os_self)->volume_services[i] = NULL;
 	/* A run reads too little to fill the product's cache of keys. */
 	c.service.cache_bytes = (size_t)1 << world_between(os_self->w, 8, 15);
+	/* It also writes too little to fill a journal, or the memory budget. */
+	if (c.service.cache_bytes <= 512)
+		c.service.journal_bytes = 16 * c.service.cache_bytes;
+	if (c.service.cache_bytes >= 8192)
+		c.service.budget->logs.limit = c.service.budget->buffers.limit = c.service.cache_bytes / 8;
 	if (world_chance(os_self->w, 200000)) {
 		world_log(os_self->w, os_self->proc, "the filesystem gets a thread");
 		c.direct_fs = 0;

@@ -148,6 +148,7 @@ static void build(struct run *r)
 		snapshotter_start(r);
 	if (r->scenario.objects)
 		settings_start(r);
+	catch_ups_init();
 	if (r->scenario.plot)
 		plot_start(r);
 }

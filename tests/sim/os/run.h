@@ -271,6 +271,11 @@ bool scenario_is_quiet(const struct scenario *sc);
 /* WANTED: as for --scenario, or NULL. */
 struct scenario scenario_choose(struct world *w, uint64_t seed, const char *wanted);
 
+/* ---- catch_ups.c ---- */
+void catch_ups_init(void);
+/* Before a record is applied to S. */
+void catch_ups_compare_keys(struct store *s);
+
 /* ---- plots.c ---- */
 void plot_start(struct run *r);
 /* The server is about to ask for another one to be named. */

@@ -7,6 +7,7 @@
 
 #include "cfsd/objects/fetch.h"
 #include "cfsd/objects/job.h"
+#include "cfsd/objects/repack.h"
 #include "cfsd/replica/undecided.h"
 #include "cfsd/volume/commit.h"
 #include "cfsd/volume/errand.h"
@@ -21,7 +22,6 @@ enum {
 	FETCH_MS = 10000,
 	PROGRESS_MS = 30000,
 	RESCAN_MS = 60000,
-	DAY_MS = 86400000,
 	PLANS_MAX = 64, /* in one step */
 };
 
@@ -290,21 +290,6 @@ static void scan_inodes(struct volume *v)
 	m->queue.has_dropped |= s.err < 0;
 }
 
-/* An object can have parts of several files, of which only some were removed. */
-static void scan_rows(struct volume *v)
-{
-	struct chunk_mover *m = &v->serving->objects.mover;
-	VIEW_SCAN(s, store_view(v->store), &m->wasteful.next, VIEW_SAME_KIND);
-	struct map_row row;
-
-	for (unsigned i = 0; i < JOB_KEYS / 4 && key_pass_next(v, &m->wasteful, &s); i++) {
-		if (map_row_decode(&s.at, &row) < 0 || !packing_is_wasteful(s.view, &row))
-			continue;
-		chunk_queue_add(&m->queue, s.number, row.off / object_sizes()->chunk, 0);
-		chunk_queue_add(&m->queue, s.number, (row.end - 1) / object_sizes()->chunk, 0);
-	}
-}
-
 /* All disks fill together, so 70 % count only where the data volumes have much more room. */
 static bool is_short_of_space(struct volume *v)
 {
@@ -330,7 +315,6 @@ void mover_tick(struct volume *v)
 	if (s->is_spreading != was_spreading) {
 		chunk_queue_release(&m->queue);
 		m->scan_ino = s->is_spreading ? INODE_ROOT : 0;
-		key_pass_end(v, &m->wasteful);
 		s->error = 0;
 	}
 	if (!s->is_spreading)
@@ -347,8 +331,6 @@ void mover_tick(struct volume *v)
 	}
 	if (m->scan_ino)
 		scan_inodes(v);
-	else if (key_pass_begin(v, &m->wasteful, META_MAP_ROW, m->is_short ? RESCAN_MS : DAY_MS))
-		scan_rows(v);
 }
 
 /* ---- for others ---- */
@@ -358,7 +340,7 @@ bool mover_is_busy(const struct object_service *s)
 	for (size_t i = 0; i < MOVER_JOBS; i++)
 		if (s->mover.jobs[i].state != JOB_FREE)
 			return true;
-	return s->mover.scan_ino || s->mover.wasteful.next.len;
+	return s->mover.scan_ino;
 }
 
 void mover_release(struct object_service *s)
@@ -366,6 +348,18 @@ void mover_release(struct object_service *s)
 	for (size_t i = 0; i < MOVER_JOBS; i++)
 		release_job(&s->mover.jobs[i]);
 	chunk_queue_release(&s->mover.queue);
+}
+
+/* A repack needs room itself, so writers must not take the last of it. */
+static bool must_wait_for_repack(struct request *r, bool has_moved)
+{
+	struct volume *v = r->v;
+	const bool is_freeing = has_moved && v->serving->objects.usage.account.volumes.garbage;
+	struct room_left own;
+
+	return (is_freeing || repack_may_free(v)) &&
+	       r->needs.bytes.off + r->needs.room > object_sizes()->kept + ROOM_META &&
+	       !room_io_space(v, &own) && own.free < space_reserve(room_size(&own)) / 2;
 }
 
 bool mover_holds_back(struct request *r, int status)
@@ -382,7 +376,10 @@ bool mover_holds_back(struct request *r, int status)
 	has_work = s->mover.queue.first || mover_is_busy(s);
 	if (status) {
 		has_work |= s->mover.queue.has_dropped || s->usage.account.volumes.garbage ||
+			    repack_may_free(v) ||
 			    (has_moved && now < s->mover.moved_ms + 2 * (uint64_t)JOB_RETRY_MS);
+	} else if (must_wait_for_repack(r, has_moved)) {
+		has_work = true;
 	} else {
 		has_work |= has_moved && store_has_removed(v->store);
 		if (!has_work || !s->mover.is_short ||

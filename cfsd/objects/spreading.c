@@ -14,6 +14,7 @@
 #include "cfsd/objects/job.h"
 #include "cfsd/objects/mover.h"
 #include "cfsd/objects/relocation.h"
+#include "cfsd/objects/repack.h"
 #include "cfsd/objects/sweep.h"
 #include "cfsd/objects/write_back.h"
 #include "cfsd/volume/commit.h"
@@ -55,6 +56,7 @@ void spreading_forget(struct volume *v)
 	write_back_release(s);
 	garbage_release(s);
 	relocation_release(s);
+	repack_release(s);
 	sweep_release(s);
 	free(s->newly_missing);
 	data_account_release(&s->usage.account);
@@ -151,6 +153,7 @@ void spreading_tick(struct volume *v)
 					      ACTIVE_SPACE_MS);
 	if (s->has_maps)
 		garbage_tick(v);
+	repack_tick(v);
 	sweep_tick(v);
 	s->is_due = true;
 }
@@ -165,6 +168,7 @@ bool spreading_step(struct volume *v)
 	if (v->serving->objects.has_maps) {
 		write_back_step(v);
 		relocation_step(v);
+		repack_step(v);
 	}
 	return true;
 }
@@ -175,8 +179,9 @@ bool spreading_is_busy(const struct volume *v)
 	const struct queued_chunk *next = s->mover.queue.first;
 
 	return mover_is_busy(s) || (next && !next->written_ms) || garbage_is_busy(v) ||
-	       relocation_is_busy(s) || s->write_back.ino || s->write_back.pass.next.len ||
-	       data_account_leaving(&s->usage.account) || s->sweep.place;
+	       relocation_is_busy(s) || repack_is_busy(s) || s->write_back.ino ||
+	       s->write_back.pass.next.len || data_account_leaving(&s->usage.account) ||
+	       s->sweep.place;
 }
 
 void spreading_prepare(struct request *r, struct op_env *env)
@@ -220,7 +225,7 @@ void spreading_stat(struct request *r)
 
 	if (req->sweep) {
 		s->sweep.due_ms = volume_now_ms(v);
-		s->mover.wasteful.ended_ms = 0;
+		s->repack.catalog.ended_ms = 0;
 	}
 	*rep = (struct msg_spread_stat_rep){
 		.version = v->svc->config->version,

@@ -71,6 +71,9 @@ static bool is_being_written(const struct serving *s, const struct wire_object *
 	for (size_t i = 0; i < RELOCATION_JOBS; i++)
 		if (object_is_same(&s->objects.relocation.jobs[i].to, o))
 			return true;
+	for (size_t i = 0; i < REPACK_JOBS; i++)
+		if (object_is_same(&s->objects.repack.jobs[i].to, o))
+			return true;
 	return tenure_alive(&s->tenures, o->writer);
 }
 

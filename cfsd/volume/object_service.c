@@ -46,6 +46,18 @@ void object_service_note_change(struct object_service *s, const struct txn *txn,
 	}
 }
 
+bool repacker_note(struct repacker *p, const struct catalog_entry *entry)
+{
+	const enum repack_need need = packing_repack_need(entry);
+
+	if (need == REPACK_NEVER)
+		return false;
+	if (!p->least_need || need < p->least_need)
+		p->least_need = need;
+	p->nr_sparse++;
+	return true;
+}
+
 void object_service_note_garbage(struct object_service *s, const struct batch *meta)
 {
 	struct new_garbage *g = &s->new_garbage;
@@ -53,9 +65,17 @@ void object_service_note_garbage(struct object_service *s, const struct batch *m
 	struct batch_item it;
 
 	g->is_complete &= s->usage.account.tiers.garbage > 0;
-	for (size_t at = 0; g->is_complete && batch_next(meta->buf, meta->len, &at, &it) > 0;)
-		if (*(const char *)it.key == META_GARBAGE && it.val &&
-		    !catalog_decode(it.val, it.vlen, &entry) && !(entry.object.place & PLACE_TIER))
+	for (size_t at = 0;
+	     (s->has_maps || g->is_complete) && batch_next(meta->buf, meta->len, &at, &it) > 0;) {
+		const char kind = *(const char *)it.key;
+
+		if ((kind != META_OBJECT && kind != META_GARBAGE) || !it.val ||
+		    catalog_decode(it.val, it.vlen, &entry) < 0)
+			continue;
+		if (kind == META_OBJECT)
+			s->repack.is_thinned |= repacker_note(&s->repack, &entry);
+		else if (g->is_complete && !(entry.object.place & PLACE_TIER))
 			g->is_complete = g->nr < NEW_GARBAGE_MAX &&
 					 !ARRAY_ADD(g->objects, g->nr, entry.object);
+	}
 }

@@ -11,7 +11,7 @@ struct missing_objects;
 struct object_call;
 struct volume;
 
-enum { MOVER_JOBS = 4, RELOCATION_JOBS = 4 };
+enum { MOVER_JOBS = 4, RELOCATION_JOBS = 4, REPACK_JOBS = 2 };
 
 /* A call whose result the pump takes (cfsd/objects/job.h). */
 struct job_call {
@@ -59,6 +59,38 @@ struct key_pass {
 	uint64_t ended_ms;
 };
 
+/* The bytes in use of some objects, on their way into a new one. */
+struct repack_job {
+	enum job_state state;
+	struct wire_object_part *parts; /* of the old objects, in the order of the new one */
+	size_t nr_parts;
+	uint64_t used_s;
+	struct wire_object to;
+	struct fetched_parts fetched;
+	uint8_t *bytes;
+	struct job_call put;
+};
+
+/* cfsd/objects/repack.h */
+struct repacker {
+	struct key_pass catalog, rows;
+	struct sparse_object {
+		struct catalog_entry entry;
+		struct file_range {
+			uint64_t ino, off, end;
+		} *ranges; /* that have its rows */
+		size_t nr_ranges;
+	} *objects;
+	size_t nr, next; /* Those before `next` have had their turn. */
+	struct repack_job jobs[REPACK_JOBS];
+	enum repack_need need; /* as of the last tick */
+	/* The objects that the last pass has left, or that have become sparse since. 0: none. */
+	enum repack_need least_need;
+	uint64_t nr_sparse, nr_scanned;
+	bool is_thinned; /* A record has made one sparse since the last tick. */
+	uint64_t thinned_ms, freed_ms, retry_at_ms;
+};
+
 struct collector {
 	struct key_pass pass;
 	struct wire_object *objects; /* of one step of the pass, by place and name */
@@ -96,8 +128,9 @@ struct object_service {
 		uint64_t awaited_ms, moved_ms, retry_at_ms;
 		uint64_t scan_ino, scan_off; /* the search for chunks; 0: none runs */
 		uint64_t scanned_ms;
-		struct key_pass wasteful;
 	} mover;
+
+	struct repacker repack;
 
 	struct write_back {
 		struct key_pass pass;
@@ -145,7 +178,9 @@ struct object_service {
 /* Before TXN is translated: queues the chunks that it writes, and spoils the moves that it
  * overtakes. */
 void object_service_note_change(struct object_service *s, const struct txn *txn, uint64_t now_ms);
-/* META has been applied. */
+/* META has been applied: notes the objects that it has made sparse, or garbage. */
 void object_service_note_garbage(struct object_service *s, const struct batch *meta);
+/* A later pass may repack this object. True: it is sparse enough for that. */
+bool repacker_note(struct repacker *p, const struct catalog_entry *entry);
 
 #endif

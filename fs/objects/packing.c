@@ -5,7 +5,6 @@
 #include <sys/param.h>
 
 #include "common/array.h"
-#include "fs/objects/catalog.h"
 
 /* A chunk in more pieces than this is packed anew. */
 enum { PIECES_MAX = 32 };
@@ -101,11 +100,15 @@ static bool is_on_volume(const struct fs_view *view, const struct map_row *row,
 	       !(ret_entry->object.place & PLACE_TIER);
 }
 
-bool packing_is_wasteful(const struct fs_view *view, const struct map_row *row)
+enum repack_need packing_repack_need(const struct catalog_entry *entry)
 {
-	struct catalog_entry entry;
+	const uint64_t eighths = 8 * entry->referenced / MAX(entry->object.size, 1);
 
-	return is_on_volume(view, row, &entry) && entry.referenced < entry.object.size / 2;
+	if (entry->object.place & PLACE_TIER)
+		return eighths < 2 ? REPACK_ALWAYS : REPACK_NEVER;
+	if (eighths < 6)
+		return eighths < 4 ? REPACK_ALWAYS : REPACK_USEFUL;
+	return eighths < 7 ? REPACK_URGENT : REPACK_NEVER;
 }
 
 /* Holes and reserved space stay as they are. */
@@ -135,8 +138,8 @@ static int gather(const struct fs_view *view, uint64_t ino, uint64_t off,
 	p->nr_parts = p->size = 0;
 	for (size_t i = 0; !r && i < rows->nr; i++) {
 		const struct map_row row = map_row_clip(rows->v[i], off, rows->until);
-		const bool is_taken = takes_all ? is_on_volume(view, &row, &entry) :
-						  packing_is_wasteful(view, &row);
+		const bool is_taken = is_on_volume(view, &row, &entry) &&
+				      (takes_all || packing_repack_need(&entry) == REPACK_ALWAYS);
 
 		r = add_backing_data(view, ino, off, row.off, p);
 		if (!r && (is_taken || row.kind == MAP_INLINE))

@@ -4,6 +4,7 @@
 #define CFS_FS_OBJECTS_PACKING_H
 
 #include "fs/kv/txn.h"
+#include "fs/objects/catalog.h"
 #include "fs/objects/map.h"
 
 /* The parts of an object that is not stored yet, so that their `object` is empty. Free `parts`. */
@@ -32,7 +33,15 @@ int packing_of_extents(struct wire_blob extents, struct packing *p, struct txn *
  */
 int packing_of_chunk(const struct fs_view *view, uint64_t ino, uint64_t off, uint64_t end,
 		     bool is_urgent, struct packing *p);
-/* Is less than half of the row's object in use, on a data volume? */
-bool packing_is_wasteful(const struct fs_view *view, const struct map_row *row);
+
+/* How much space must be needed before an object is worth copying. */
+enum repack_need {
+	REPACK_ALWAYS = 1, /* less than half is in use; in a tier, less than a quarter */
+	REPACK_USEFUL, /* less than three quarters */
+	REPACK_URGENT, /* less than seven eighths */
+	REPACK_NEVER,
+};
+
+enum repack_need packing_repack_need(const struct catalog_entry *entry);
 
 #endif

@@ -17,6 +17,7 @@ timeout 1200 "$sim" --seeds "1-$((1 + seeds / 8))" --scenario objects+crossed
 # Logs that lose their ends take rows back, after the backing files have given up the bytes.
 timeout 1200 "$sim" --seeds "1-$((1 + seeds / 16))" --scenario objects+crossed/log,bad-sector,log,bad-sector
 # A restored replica of an idle data volume lacks only the note of what is committed.
+timeout 1200 "$sim" --seed 62 --scenario objects+crossed/log,bad-sector,log,bad-sector
 timeout 1200 "$sim" --seed 151479570
 # Two replicas of an idle data volume break while the third node is dead. It returns empty.
 timeout 1200 "$sim" --seed 151487647

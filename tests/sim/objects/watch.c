@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cfsd/objects/repack.h"
 #include "cfsd/objects/spreading.h"
 #include "common/bytes.h"
 #include "fs/objects/catalog.h"
@@ -19,6 +20,9 @@ enum { SURVEY_RECORDS = 4 };
 
 /* By node: the epoch in which it last began to serve the root filesystem. */
 static uint64_t served_epoch[SIM_NODES + 1];
+
+/* The thread that is in the repack jobs. */
+static const struct task *repacking;
 
 static void count(enum object_count what)
 {
@@ -190,8 +194,18 @@ void watch_applied(struct store *s, const struct record *rec)
 	if ((has_rows || has_objects) &&
 	    (n->run->scenario.object_ambush || !(rec->pos.lsn % SURVEY_RECORDS)))
 		survey_maps(s, rec->pos.epoch);
+	if (has_rows && repacking == os_task)
+		count(COUNT_REPACKS);
 	if (has_rows)
 		ambush_consider(n->run, STEP_ROW);
+}
+
+WRAPS(repack_step);
+void __wrap_repack_step(struct volume *v)
+{
+	repacking = os_task;
+	__real_repack_step(v);
+	repacking = NULL;
 }
 
 /* Of the primary's jobs, only the write-back calls it. */

@@ -138,6 +138,12 @@ enum snapshot_question {
 	SNAPSHOT_REMOVED_TREES = 4,
 };
 
+/* Bytes of a snapshot's file that a copy need not read. */
+enum snapshot_range_kind {
+	SNAPSHOT_SHARED = 1 << 0, /* They are in objects. */
+	SNAPSHOT_BLANK = 1 << 1, /* They were reserved, and never written. */
+};
+
 enum { SNAPSHOT_QUERY_INODES_MAX = 4096 };
 
 #endif

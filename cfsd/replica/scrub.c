@@ -314,7 +314,7 @@ static int ask_for_blocks(struct volume *v, struct scrub *sc, struct block_range
 	return 0;
 }
 
-/* The next blocks of the file that are in no hole; nr 0: it has none. */
+/* The next blocks of the file that are neither a hole nor only reserved; nr 0: it has none. */
 static struct block_range range_of(const struct fs_view *view, const struct inode *in,
 				   uint64_t block)
 {
@@ -326,6 +326,8 @@ static struct block_range range_of(const struct fs_view *view, const struct inod
 		return (struct block_range){ 0 };
 	/* The data volumes check what is in objects. */
 	off += map_absent_bytes(view, in->ino, off);
+	if (off < in->size)
+		off = map_blank_end(view, in->ino, off, in->size);
 	if (off >= in->size)
 		return (struct block_range){ 0 };
 	block = off / BLOCK_SIZE;

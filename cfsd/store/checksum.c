@@ -256,6 +256,17 @@ int checksums_doubt_file(const struct checksums *c, uint64_t ino, uint64_t from,
 	return s.err < 0 ? s.err : meta_commit(c->meta, &b, false);
 }
 
+int checksums_next_row(struct meta *m, uint64_t ino, uint64_t off, uint64_t *ret_off)
+{
+	const struct meta_key *from = KEY_ROW(ino, off / CHUNK_SIZE);
+	const struct fs_view view = meta_view(m);
+	VIEW_SCAN(s, &view, from, VIEW_SAME_NUMBER);
+	uint64_t chunk;
+
+	*ret_off = next_row(&s, from, &chunk) ? chunk * CHUNK_SIZE : UINT64_MAX;
+	return s.err;
+}
+
 /* 1: it has stopped after MAX rows. *OFF is then behind them. */
 static int delete_rows(struct meta *m, uint64_t ino, uint64_t *off, uint64_t end, size_t max,
 		       struct batch *b)

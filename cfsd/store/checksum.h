@@ -89,6 +89,9 @@ int checksums_get(const struct checksums *c, uint64_t ino, uint64_t first, size_
 /* The same, whether they are confirmed or not. */
 int checksums_get_stored(const struct checksums *c, uint64_t ino, uint64_t first, size_t nr,
 			 uint64_t *ret_sums);
+/* Where the first row from byte OFF on begins, which may be before OFF; UINT64_MAX: there is none.
+ */
+int checksums_next_row(struct meta *m, uint64_t ino, uint64_t off, uint64_t *ret_off);
 /* Stores them, outside any record. */
 int checksums_put(const struct checksums *c, uint64_t ino, uint64_t first, size_t nr,
 		  const uint64_t *sums);

@@ -11,12 +11,12 @@
 
 struct data;
 
-/* A backing file. */
 /* How far checksums_remove_file_some() has come, so that no step passes the deleted rows again. It starts zeroed. */
 struct file_removal {
 	uint64_t ino, off;
 };
 
+/* A backing file. */
 struct data_item {
 	uint64_t ino, size;
 };

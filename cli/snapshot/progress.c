@@ -12,7 +12,7 @@ int progress_put(void *progress, const struct stream_record *rec)
 	char line[BAR_LINE_MAX], count[UNITS_LEN], size[UNITS_LEN];
 
 	p->nr_inodes += rec->kind == STREAM_attrs || rec->kind == STREAM_remove;
-	p->nr_bytes += rec->data.len;
+	p->nr_bytes += rec->kind == STREAM_share ? rec->len : rec->data.len;
 	if (rec->kind == STREAM_end) {
 		bar_clear();
 	} else if (uv_hrtime() >= p->shown_ns + (uint64_t)BAR_INTERVAL_MS * 1000000) {

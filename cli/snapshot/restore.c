@@ -100,7 +100,8 @@ static int check(struct restore *rs, uint32_t present, uint32_t base)
 	struct msg_statfs_rep space;
 	int r;
 
-	r = stream_send(&l->calls, present, base, SEND_KEEPS_JUNCTIONS,
+	r = stream_send(&l->calls, present, base,
+			SEND_KEEPS_JUNCTIONS | SEND_SHARES | SEND_READS_SHARED,
 			&(struct stream_sink){ progress_put, &p });
 	rs->needed = needed.bytes;
 	stream_space_release(&needed);
@@ -117,7 +118,9 @@ int restore_roll_back(struct restore *rs)
 {
 	struct link *l = rs->link;
 	const uint32_t base = l->table.base;
-	struct applier a = { .calls = &rs->calls, .nonce = primary_link_random() };
+	struct applier a = { .calls = &rs->calls,
+			     .nonce = primary_link_random(),
+			     .snapshot = base };
 	struct progress p = { .title = "rolling back", .next = { applier_put, &a } };
 	uint32_t id;
 	int r = take_present(rs, &id);
@@ -125,7 +128,7 @@ int restore_roll_back(struct restore *rs)
 	if (!r && rs->checks_first && !rs->has_changed)
 		r = check(rs, id, base);
 	if (!r)
-		r = stream_send(&l->calls, id, base, SEND_KEEPS_JUNCTIONS,
+		r = stream_send(&l->calls, id, base, SEND_KEEPS_JUNCTIONS | SEND_SHARES,
 				&(struct stream_sink){ progress_put, &p });
 	applier_release(&a);
 	/* Otherwise all that follows would have to be saved for it. */

@@ -58,6 +58,8 @@ struct fs_disk {
 	bool (*is_scattered)(void *files, uint64_t ino, uint64_t off, uint64_t end);
 	/* As lseek(2) with SEEK_HOLE or SEEK_DATA, for files of a version that did not note its holes. */
 	int (*seek)(void *files, uint64_t ino, uint64_t off, bool hole, uint64_t *ret_off);
+	/* How far from OFF on, up to END, it surely has only zeros that were never written, as in reserved space. */
+	uint64_t (*blank_end)(void *files, uint64_t ino, uint64_t off, uint64_t end);
 };
 
 /* A value that is freed at the end of its scope. */

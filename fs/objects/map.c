@@ -142,6 +142,18 @@ int map_stretch(const struct fs_view *view, uint64_t ino, uint64_t off, uint64_t
 	return 0;
 }
 
+uint64_t map_blank_end(const struct fs_view *view, uint64_t ino, uint64_t off, uint64_t end)
+{
+	MAP_ROWS(rows);
+
+	if (!view->disk || !view->disk->blank_end)
+		return off;
+	end = view->disk->blank_end(view->files, ino, off, end);
+	if (end == off || map_list_all(view, ino, off, end, 1, &rows) < 0)
+		return off;
+	return rows.nr ? MAX(off, rows.v->off) : end;
+}
+
 uint64_t map_absent_bytes(const struct fs_view *view, uint64_t ino, uint64_t off)
 {
 	uint64_t end = UINT64_MAX;

@@ -75,6 +75,8 @@ int map_stretch(const struct fs_view *view, uint64_t ino, uint64_t off, uint64_t
 		uint64_t *ret_end);
 /* How many bytes from OFF on are in objects and take no block of the backing file; whole blocks. */
 uint64_t map_absent_bytes(const struct fs_view *view, uint64_t ino, uint64_t off);
+/* As view->disk->blank_end(), for the bytes that map_read() gives. */
+uint64_t map_blank_end(const struct fs_view *view, uint64_t ino, uint64_t off, uint64_t end);
 
 /* Where the bytes of an object's ROW are now. -EIO: the catalog has lost the object. */
 int map_locate(const struct fs_view *view, uint64_t ino, const struct map_row *row,

@@ -11,7 +11,7 @@
 #include "fs/ops/undo_revert.h"
 #include "fs/snapshot/dirs.h"
 #include "fs/snapshot/query.h"
-#include "fs/snapshot/snapshot_view.h"
+#include "fs/snapshot/ranges.h"
 
 /* Each inode is in the list once. Returns the new length. */
 static size_t add_conflict(struct op_conflict *list, size_t n, struct op_conflict c)
@@ -131,14 +131,6 @@ int op_execute(struct op_env *env, enum msg_type type, const void *req, void *re
 
 /* ---- operations that run on snapshots, which never change and so need no tokens ---- */
 
-/* Snapshots read the inodes that mounts own, and have no use for that check. */
-static struct snapshots snapshots_of(const struct op_env *env, struct fs_view *ret_live)
-{
-	*ret_live = *env->view;
-	ret_live->admit = NULL;
-	return (struct snapshots){ ret_live, env->snapshots };
-}
-
 static int run_inner(struct op_env *env, const struct msg_snapshot_read_req *req,
 		     struct wire_writer *reply)
 {
@@ -158,18 +150,30 @@ static int run_inner(struct op_env *env, const struct msg_snapshot_read_req *req
 int op_snapshot_read(struct op_env *env, const struct msg_snapshot_read_req *req,
 		     struct msg_snapshot_read_rep *rep)
 {
-	const struct snapshot *s = snapshot_by_id(env->snapshots, req->id);
 	struct wire_writer scratch = { 0 };
 	struct snapshot_view sv;
 	struct fs_view live;
-	int r;
+	int r = op_open_snapshot(env, req->id, &live, &sv);
 
-	if (!s || s->state != SNAPSHOT_READY)
-		return -ESTALE;
-	snapshot_view_init(&sv, snapshots_of(env, &live), s);
+	if (r < 0)
+		return r;
 	r = run_inner(&(struct op_env){ .view = &sv.view, .scratch = &scratch }, req, env->scratch);
 	wire_writer_release(&scratch);
 	rep->reply = op_scratch(env);
+	return r;
+}
+
+int op_snapshot_range(struct op_env *env, const struct msg_snapshot_range_req *req,
+		       struct msg_snapshot_range_rep *rep)
+{
+	struct snapshot_range found = { 0 };
+	struct snapshot_view sv;
+	struct fs_view live;
+	struct inode in;
+	int r = req->off + req->len < req->off ? -EINVAL : op_open_snapshot(env, req->id, &live, &sv);
+
+	r = r ?: inode_load(&sv.view, req->ino, &in) ?: snapshot_find_range(&sv, &in, req->kinds, req->off, req->off + req->len, &found);
+	*rep = (struct msg_snapshot_range_rep){ found.off, found.run.len, (uint8_t)found.kind };
 	return r;
 }
 
@@ -177,7 +181,7 @@ int op_snapshot_dirs(struct op_env *env, const struct msg_snapshot_dirs_req *req
 		     struct msg_snapshot_dirs_rep *rep)
 {
 	struct fs_view live;
-	struct snapshots all = snapshots_of(env, &live);
+	struct snapshots all = op_snapshots_of(env, &live);
 	int r = snapshot_dirs(&all, req, env->scratch);
 
 	rep->dirs = op_scratch(env);
@@ -188,7 +192,7 @@ int op_snapshot_query(struct op_env *env, const struct msg_snapshot_query_req *r
 		      struct msg_snapshot_query_rep *rep)
 {
 	struct fs_view live;
-	struct snapshots all = snapshots_of(env, &live);
+	struct snapshots all = op_snapshots_of(env, &live);
 
 	return snapshot_query(&all, req, rep, env->scratch);
 }

@@ -9,6 +9,7 @@
 #include "fs/inode/dentry.h"
 #include "fs/inode/inode.h"
 #include "fs/ops/op.h"
+#include "fs/snapshot/snapshot_view.h"
 
 #define DECLARE_READS(name) int op_##name(struct op_env *env, const struct msg_##name##_req *req, struct msg_##name##_rep *rep);
 #define DECLARE_CHANGES(name) \
@@ -39,6 +40,25 @@ void op_add_new(struct op_env *env, struct inode *dir, const char *name, struct 
 int op_drop_link(struct op_env *env, struct inode *in, struct txn *txn);
 /* Removes all there is of an inode. */
 int op_free_inode(struct op_env *env, struct inode *in, struct txn *txn);
+
+/* Snapshots read the inodes that mounts own, and have no use for that check. */
+static inline struct snapshots op_snapshots_of(const struct op_env *env, struct fs_view *ret_live)
+{
+	*ret_live = *env->view;
+	ret_live->admit = NULL;
+	return (struct snapshots){ ret_live, env->snapshots };
+}
+
+/* Makes *RET_SV a view of snapshot ID, which uses *RET_LIVE. -ESTALE: there is no such snapshot. */
+static inline int op_open_snapshot(const struct op_env *env, uint32_t id, struct fs_view *ret_live, struct snapshot_view *ret_sv)
+{
+	const struct snapshot *s = snapshot_by_id(env->snapshots, id);
+
+	if (!s || s->state != SNAPSHOT_READY)
+		return -ESTALE;
+	snapshot_view_init(ret_sv, op_snapshots_of(env, ret_live), s);
+	return 0;
+}
 
 /* All that the operation has put into env->scratch. */
 static inline struct wire_blob op_scratch(const struct op_env *env)

@@ -13,6 +13,7 @@
 #include "fs/objects/space.h"
 #include "fs/ops/content.h"
 #include "fs/ops/op_impl.h"
+#include "fs/snapshot/ranges.h"
 
 /* In one record: the loop stands still for that, here and at the members. */
 enum { COPY_MAX = CHANGE_BYTES_MAX, SHARE_MAX = 256 << 20 };
@@ -282,24 +283,56 @@ int op_fallocate(struct op_env *env, const struct msg_fallocate_req *req, struct
 
 /* From where to where, and the inodes. FROM and TO may be the same. */
 struct copying {
+	const struct snapshot_view *snapshot; /* that has FROM; NULL: it is a live file */
 	struct inode from, to;
 	uint64_t from_off, off, len;
 	bool hole;
 	bool is_shared; /* The source has all of it in objects, so the target only gets rows. */
 };
 
+static const struct fs_view *source_view(const struct op_env *env, const struct copying *c)
+{
+	return c->snapshot ? &c->snapshot->view : env->view;
+}
+
+/* Bytes in objects make it a copy from the backing file that has their rows now. The others stay a copy from the snapshot. */
+static int cut_snapshot_piece(struct op_env *env, struct copying *c)
+{
+	const uint64_t end = c->from_off + c->len;
+	struct snapshot_range found;
+	int r = snapshot_find_range(c->snapshot, &c->from, SNAPSHOT_SHARED, c->from_off, MIN(end, c->from_off + COPY_MAX), &found);
+
+	if (!r && found.off == c->from_off && !env->undo)
+		r = snapshot_find_range(c->snapshot, &c->from, SNAPSHOT_SHARED, c->from_off, end, &found);
+	if (r < 0)
+		return r;
+	c->is_shared = found.off == c->from_off;
+	c->len = c->is_shared ? found.run.len : found.off - c->from_off;
+	if (c->is_shared) {
+		c->snapshot = NULL;
+		c->from = (struct inode){ .ino = found.run.ino, .size = found.run.off + c->len, .layout = INODE_FILE };
+		c->from_off = found.run.off;
+	}
+	/* The file that the snapshot was taken of may still have these bytes. The ranges of one copy must be apart. */
+	if (c->is_shared && c->from.ino == c->to.ino && c->off != c->from_off)
+		c->len = MIN(c->len, MAX(c->off, c->from_off) - MIN(c->off, c->from_off));
+	return 0;
+}
+
 /* So much as one record does: all of it data, or all a hole. */
 static int cut_piece(struct op_env *env, struct copying *c)
 {
 	uint64_t end = c->from.size;
-	int r = blocks_seek(env->view, &c->from, c->from_off, false, &end);
+	int r = blocks_seek(source_view(env, c), &c->from, c->from_off, false, &end);
 
 	c->hole = r == -ENXIO || (!r && end > c->from_off);
 	if (!r && !c->hole)
-		r = blocks_seek(env->view, &c->from, c->from_off, true, &end);
+		r = blocks_seek(source_view(env, c), &c->from, c->from_off, true, &end);
 	c->len = MIN(c->len, end - c->from_off);
 	if (r < 0 || c->hole)
 		return r == -ENXIO ? 0 : r;
+	if (c->snapshot)
+		return cut_snapshot_piece(env, c);
 	r = map_stretch(env->view, c->from.ino, c->from_off, c->from_off + MIN(c->len, SHARE_MAX), &end);
 	c->is_shared = r > 0;
 	/* A mount can report only whole pages of the target as copied. */
@@ -318,9 +351,10 @@ static int copy_hole(struct op_env *env, struct copying *c, struct txn *txn)
 	return content_punch(env, &c->to, c->off, c->len, txn);
 }
 
+/* A source without a mode stands for rows of a snapshot. */
 static void note_sharing(struct op_env *env, struct copying *c, struct txn *txn)
 {
-	if (!env->view->disk || !env->view->disk->shares(env->view->files, c->from.ino))
+	if (!c->from.mode || !env->view->disk || !env->view->disk->shares(env->view->files, c->from.ino))
 		return;
 	c->to.flags |= INODE_SHARES;
 	if (c->from.ino == c->to.ino || c->from.flags & INODE_SHARES)
@@ -342,11 +376,39 @@ static int copy_data(struct op_env *env, struct copying *c, struct txn *txn)
 	return r;
 }
 
-/* Both files, and how much there is to copy. */
-static int load(struct op_env *env, const struct msg_copy_range_req *req, struct copying *ret_c)
+static int write_from_snapshot(struct op_env *env, struct copying *c, struct txn *txn)
 {
-	struct copying c = { .from_off = req->from_off, .off = req->off, .len = req->len };
-	int r = load_file(env, req->from, &c.from);
+	_cleanup_free_ void *bytes = malloc(c->len);
+	const struct inode before = c->to;
+	int r = bytes ? content_read(&(struct op_env){ .view = &c->snapshot->view }, &c->from, bytes, c->len, c->from_off) : -ENOMEM;
+
+	if (!r)
+		r = content_write(env, &c->to, bytes, c->len, c->off, txn);
+	take_room(env, &before, &c->to, c->len);
+	if (map_overlaps(env->view, c->to.ino, c->off, c->off + c->len))
+		env->room.taken = 2 * c->len + ROOM_META;
+	return r;
+}
+
+static int copy_piece(struct op_env *env, struct copying *c, struct txn *txn)
+{
+	if (c->hole)
+		return copy_hole(env, c, txn);
+	if (c->snapshot)
+		return write_from_snapshot(env, c, txn);
+	/* These bytes have not changed since the snapshot. */
+	if (c->from.ino == c->to.ino && c->from_off == c->off) {
+		env->room.taken = 0;
+		return 0;
+	}
+	return copy_data(env, c, txn);
+}
+
+/* Both files, and how much there is to copy. */
+static int load(struct op_env *env, const struct snapshot_view *snapshot, const struct msg_copy_range_req *req, struct copying *ret_c)
+{
+	struct copying c = { snapshot, .from_off = req->from_off, .off = req->off, .len = req->len };
+	int r = load_file(&(struct op_env){ .view = source_view(env, &c) }, req->from, &c.from);
 
 	if (!r)
 		r = load_file(env, req->ino, &c.to);
@@ -358,21 +420,22 @@ static int load(struct op_env *env, const struct msg_copy_range_req *req, struct
 	if (c.len && c.off >= INODE_SIZE_MAX)
 		return -EFBIG;
 	c.len = MIN(c.len, INODE_SIZE_MAX - c.off);
-	if (c.len && req->from == req->ino && c.off < c.from_off + c.len && c.from_off < c.off + c.len)
+	if (c.len && !snapshot && req->from == req->ino && c.off < c.from_off + c.len && c.from_off < c.off + c.len)
 		return -EINVAL;
 	*ret_c = c;
 	return 0;
 }
 
-int op_copy_range(struct op_env *env, const struct msg_copy_range_req *req, struct msg_copy_range_rep *rep, struct txn *txn)
+static int copy(struct op_env *env, const struct snapshot_view *snapshot, const struct msg_copy_range_req *req, struct msg_copy_range_rep *rep,
+		struct txn *txn)
 {
 	struct copying c;
-	int r = load(env, req, &c);
+	int r = load(env, snapshot, req, &c);
 
 	if (!r && c.len) {
 		r = cut_piece(env, &c);
 		if (!r)
-			r = c.hole ? copy_hole(env, &c, txn) : copy_data(env, &c, txn);
+			r = copy_piece(env, &c, txn);
 		if (!r)
 			r = xattr_drop_capability(env->view, &c.to, txn);
 		if (r < 0)
@@ -385,4 +448,23 @@ int op_copy_range(struct op_env *env, const struct msg_copy_range_req *req, stru
 	rep->copied = c.len;
 	inode_to_attr(&c.to, &rep->attr);
 	return 0;
+}
+
+int op_copy_range(struct op_env *env, const struct msg_copy_range_req *req, struct msg_copy_range_rep *rep, struct txn *txn)
+{
+	return copy(env, NULL, req, rep, txn);
+}
+
+int op_snapshot_copy(struct op_env *env, const struct msg_snapshot_copy_req *req, struct msg_snapshot_copy_rep *rep, struct txn *txn)
+{
+	const struct msg_copy_range_req range = { .cred = req->cred, .from = req->from, .from_off = req->from_off, .ino = req->ino,
+						  .off = req->off, .len = req->len };
+	struct msg_copy_range_rep done = { 0 };
+	struct snapshot_view sv;
+	struct fs_view live;
+	int r = op_open_snapshot(env, req->id, &live, &sv) ?: copy(env, &sv, &range, &done, txn);
+
+	rep->copied = done.copied;
+	rep->attr = done.attr;
+	return r;
 }

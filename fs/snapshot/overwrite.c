@@ -20,7 +20,8 @@ enum {
 	 */
 	AHEAD_BLOCKS_MIN = 32,
 	AHEAD_FACTOR = 3,
-	/* Blocks in objects are not copied, so a whole row of them counts as so many. */
+	/* Blocks in objects and blank ones are not copied, so a whole row of them counts as so
+	   many. */
 	SHARED_ROW_BLOCKS = 4,
 };
 
@@ -39,13 +40,14 @@ struct search {
 	struct inode in; /* of the last extent, as the snapshot has it; no blocks if it lacks it */
 };
 
-static bool is_in_objects(const struct search *s, uint32_t index)
+static bool needs_no_copy(const struct search *s, uint32_t index)
 {
 	const uint64_t off = (uint64_t)index * ROW_BLOCKS * BLOCK_SIZE,
 		       end = off + (uint64_t)ROW_BLOCKS * BLOCK_SIZE;
 	uint64_t until;
 
-	return map_stretch(s->sv.all.live, s->in.ino, off, end, &until) > 0 && until == end;
+	return (map_stretch(s->sv.all.live, s->in.ino, off, end, &until) > 0 && until == end) ||
+	       map_blank_end(s->sv.all.live, s->in.ino, off, end) == end;
 }
 
 static int add_row(struct search *s, uint32_t index, uint64_t bits)
@@ -59,7 +61,7 @@ static int add_row(struct search *s, uint32_t index, uint64_t bits)
 			return 0;
 		}
 	}
-	u->nr_blocks += is_in_objects(s, index) ? SHARED_ROW_BLOCKS :
+	u->nr_blocks += needs_no_copy(s, index) ? SHARED_ROW_BLOCKS :
 						  (size_t)__builtin_popcountll(bits);
 	return ARRAY_ADD(u->rows, u->nr_rows,
 			 ((struct unsaved_row){ s->in.ino, s->in.size, bits, index }));
@@ -273,8 +275,13 @@ static int save_run(struct saving *s, const struct unsaved_row *u, unsigned at, 
 	int r;
 
 	run.len = (uint32_t)MIN((uint64_t)nr * BLOCK_SIZE, u->size - off);
-	r = map_overlaps(s->live, u->ino, off, off + run.len) ? share_run(s, &run) :
-								copy_run(s, &run);
+	/* Blank blocks stay a hole in the shadow. */
+	if (map_overlaps(s->live, u->ino, off, off + run.len))
+		r = share_run(s, &run);
+	else if (map_blank_end(s->live, u->ino, off, off + run.len) == off + run.len)
+		r = flush_bytes(s);
+	else
+		r = copy_run(s, &run);
 	if (r == -EIO && s->gives_up) {
 		run.place = (struct shadow_place){ 0 };
 		r = 0;

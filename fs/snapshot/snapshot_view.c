@@ -154,12 +154,6 @@ int snapshot_data_bits(const struct fs_view *view, const struct inode *in, uint3
 	return s.err;
 }
 
-static int read_whole(const struct fs_view *live, uint64_t ino, uint8_t *buf, size_t len,
-		      uint64_t off)
-{
-	return ino ? map_read(live, ino, buf, len, off) : -EIO;
-}
-
 /* How many of BITS from AT on are set. */
 static unsigned ones_from(uint64_t bits, unsigned at)
 {
@@ -170,34 +164,69 @@ static unsigned ones_from(uint64_t bits, unsigned at)
 	return nr;
 }
 
-/* The range lies within one row. A later write may have filled a hole, and has saved nothing. */
-static int read_row(const struct snapshot_view *sv, const struct inode *in, uint8_t *buf,
-		    size_t len, uint64_t off)
+struct resolved_row {
+	uint64_t ino, data; /* the bits of the blocks that are no holes */
+	struct block_row blocks;
+};
+
+/* The row that has byte OFF. A later write may have filled a hole, and has saved nothing. */
+static int resolve(const struct snapshot_view *sv, const struct inode *in, uint64_t off,
+		   struct resolved_row *ret_row)
 {
 	const uint32_t index = (uint32_t)(off / BLOCK_SIZE / ROW_BLOCKS);
 	const struct meta_key key = row_key(in->ino, index);
-	struct block_row row;
-	uint64_t data;
-	int r = snapshot_data_bits(&sv->view, in, index, &data);
+	int r = snapshot_data_bits(&sv->view, in, index, &ret_row->data) ?:
+			row_resolve(&sv->all, &key, sv->snapshot->id, &ret_row->blocks);
+
+	ret_row->ino = in->ino;
+	if (!r)
+		ret_row->blocks.saved &= ret_row->data;
+	return r;
+}
+
+static struct snapshot_run run_at(const struct resolved_row *row, uint64_t off, uint64_t len)
+{
+	const unsigned at = off / BLOCK_SIZE % ROW_BLOCKS, saved = row_run(&row->blocks, at),
+		       unchanged = ones_from(row->data & ~row->blocks.saved, at),
+		       nr = saved + unchanged + ones_from(~row->data, at);
+	const uint64_t skip = off % BLOCK_SIZE;
+	struct shadow_place place;
+
+	len = MIN(len, (uint64_t)MAX(nr, 1) * BLOCK_SIZE - skip);
+	if (!saved)
+		return (struct snapshot_run){ unchanged ? RUN_STORED : RUN_ZEROS, row->ino, off,
+					      len };
+	place = row->blocks.places[at];
+	return (struct snapshot_run){ place.shadow ? RUN_STORED : RUN_LOST, place.shadow,
+				      (uint64_t)place.block * BLOCK_SIZE + skip, len };
+}
+
+int snapshot_locate(const struct snapshot_view *sv, const struct inode *in, uint64_t off,
+		    uint64_t len, struct snapshot_run *ret_run)
+{
+	struct resolved_row row;
+	int r = resolve(sv, in, off, &row);
 
 	if (!r)
-		r = row_resolve(&sv->all, &key, sv->snapshot->id, &row);
-	if (r)
-		return r;
-	row.saved &= data;
-	for (size_t n; !r && len; buf += n, off += n, len -= n) {
-		unsigned at = off / BLOCK_SIZE % ROW_BLOCKS, saved = row_run(&row, at),
-			 unchanged = ones_from(data & ~row.saved, at);
-		size_t skip = off % BLOCK_SIZE;
+		*ret_run = run_at(&row, off, len);
+	return r;
+}
 
-		n = MIN(len, (size_t)MAX(saved + unchanged, 1) * BLOCK_SIZE - skip);
-		if (saved)
-			r = read_whole(sv->all.live, row.places[at].shadow, buf, n,
-				       (uint64_t)row.places[at].block * BLOCK_SIZE + skip);
-		else if (unchanged)
-			r = read_whole(sv->all.live, in->ino, buf, n, off);
+/* The range lies within one row. */
+static int read_row(const struct snapshot_view *sv, const struct inode *in, uint8_t *buf,
+		    size_t len, uint64_t off)
+{
+	struct resolved_row row;
+	int r = resolve(sv, in, off, &row);
+
+	for (struct snapshot_run run; !r && len; buf += run.len, off += run.len, len -= run.len) {
+		run = run_at(&row, off, len);
+		if (run.kind == RUN_ZEROS)
+			memset(buf, 0, run.len);
 		else
-			memset(buf, 0, n);
+			r = run.kind == RUN_LOST ?
+				    -EIO :
+				    map_read(sv->all.live, run.ino, buf, run.len, run.off);
 	}
 	return r;
 }

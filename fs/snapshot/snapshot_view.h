@@ -26,4 +26,15 @@ static inline bool snapshot_has_blocks(const struct inode *in)
 int snapshot_data_bits(const struct fs_view *view, const struct inode *in, uint32_t index,
 		       uint64_t *ret_bits);
 
+/* Where some bytes of a snapshot's file are now. */
+struct snapshot_run {
+	enum { RUN_ZEROS, RUN_STORED, RUN_LOST } kind; /* An inline first block counts as zeros. */
+	uint64_t ino, off; /* with RUN_STORED: in the live file, or in a shadow */
+	uint64_t len;
+};
+
+/* The first run of the LEN bytes at OFF. IN is as SV has it. */
+int snapshot_locate(const struct snapshot_view *sv, const struct inode *in, uint64_t off,
+		    uint64_t len, struct snapshot_run *ret_run);
+
 #endif

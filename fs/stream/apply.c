@@ -236,6 +236,26 @@ static int begin(struct applier *a)
 	return r < 0 ? r : add_id(a, INODE_ROOT, INODE_ROOT);
 }
 
+static int apply_share(struct applier *a, const struct stream_record *rec, uint64_t ino)
+{
+	struct msg_snapshot_copy_rep rep = { 0 };
+	int r = 0;
+
+	for (uint64_t done = 0; !r && done < rec->len; done += rep.copied) {
+		struct msg_snapshot_copy_req req = { .id = a->snapshot,
+						     .from = rec->id,
+						     .from_off = rec->off + done,
+						     .ino = ino,
+						     .off = rec->off + done,
+						     .len = rec->len - done };
+
+		r = fs_call_plain(a->calls, SNAPSHOT_LIVE, MSG_snapshot_copy, &req, &rep);
+		if (!r && !rep.copied)
+			r = -EPROTO;
+	}
+	return r;
+}
+
 static int apply_to_inode(struct applier *a, const struct stream_record *rec, uint64_t ino)
 {
 	switch (rec->kind) {
@@ -244,6 +264,8 @@ static int apply_to_inode(struct applier *a, const struct stream_record *rec, ui
 	case STREAM_write:
 		return CHANGE(a, write, .ino = ino, .off = rec->off, .flags = WRITE_ROOT,
 			      .data = rec->data);
+	case STREAM_share:
+		return apply_share(a, rec, ino);
 	case STREAM_punch:
 		return CHANGE(a, fallocate, .ino = ino, .off = rec->off, .len = rec->len,
 			      .mode = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE);

@@ -9,10 +9,11 @@
 #include "fs/stream/calls.h"
 #include "fs/stream/stream.h"
 
-/* Zeros at first, but for the first two fields. */
+/* Zeros at first, but for the first three fields. */
 struct applier {
 	const struct fs_calls *calls;
 	uint64_t nonce; /* random; for the name of the directory in which detached inodes wait */
+	uint32_t snapshot; /* that a STREAM_share copies from */
 
 	struct applied_inode *inodes;
 	uint64_t last_id, last_ino; /* of the last `make` */

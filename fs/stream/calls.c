@@ -70,6 +70,23 @@ int fs_call_lookup(const struct fs_calls *c, uint32_t id, uint64_t dir, const ch
 	return r;
 }
 
+int fs_call_range(const struct fs_calls *c, struct msg_snapshot_range_req req,
+		  struct msg_snapshot_range_rep *ret_range)
+{
+	const uint64_t off = req.off, end = off + req.len;
+	int r = fs_call_plain(c, SNAPSHOT_LIVE, MSG_snapshot_range, &req, ret_range);
+
+	if (r == -ENOSYS)
+		*ret_range = (struct msg_snapshot_range_rep){ end, 0 };
+	else if (r < 0)
+		return r;
+	return ret_range->off < off || ret_range->off > end ||
+			       ret_range->len > end - ret_range->off ||
+			       ret_range->off + ret_range->len == off ?
+		       -EPROTO :
+		       0;
+}
+
 int fs_call_list(const struct fs_calls *c, uint32_t id, uint64_t dir, fs_entry_fn fn, void *ctx)
 {
 	char last[WIRE_NAME_MAX + 1] = "";

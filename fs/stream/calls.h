@@ -28,6 +28,10 @@ int fs_call_getattr(const struct fs_calls *c, uint32_t id, uint64_t ino,
 int fs_call_lookup(const struct fs_calls *c, uint32_t id, uint64_t dir, const char *name,
 		   struct wire_attr *ret_attr);
 
+/* As the message snapshot_range. An older primary knows no such range. */
+int fs_call_range(const struct fs_calls *c, struct msg_snapshot_range_req req,
+		  struct msg_snapshot_range_rep *ret_range);
+
 /* The following stop when FN returns other than 0, and return that. */
 typedef int (*fs_entry_fn)(void *ctx, uint64_t dir, const char *name, const struct wire_attr *attr);
 int fs_call_list(const struct fs_calls *c, uint32_t id, uint64_t dir, fs_entry_fn fn, void *ctx);

@@ -90,7 +90,7 @@ static int send_inode(struct sender *s, struct delta_inode *in)
 {
 	const bool is_whole = !(s->flags & SEND_NAMES_ONLY) && s->d.target != SNAPSHOT_EMPTY;
 	const struct wire_attr *attr = &in->target;
-	int r = is_whole && S_ISREG(attr->mode) ? send_contents(&s->d, in, s->sink) : 0;
+	int r = is_whole && S_ISREG(attr->mode) ? send_contents(&s->d, in, s->flags, s->sink) : 0;
 
 	s->ino = in->ino;
 	/* The top directory of an empty filesystem may have any. */

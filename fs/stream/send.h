@@ -12,12 +12,6 @@
 #include "fs/stream/delta.h"
 #include "fs/stream/stream.h"
 
-enum {
-	SEND_NAMES_ONLY = 1 << 0, /* for a diff: no contents and no extended attributes */
-	/* For a rollback. -EXDEV, before any record: the place of another filesystem would go. */
-	SEND_KEEPS_JUNCTIONS = 1 << 1,
-};
-
 /* Either id may be SNAPSHOT_EMPTY. -ESTALE: a snapshot was removed meanwhile. */
 int stream_send(const struct fs_calls *calls, uint32_t base, uint32_t target, unsigned flags,
 		const struct stream_sink *sink);

@@ -8,12 +8,17 @@
 
 #include "common/array.h"
 #include "fs/inode/blocks.h"
+#include "wire/snapshot.h"
+
+/* Fewer bytes are read without the question whether that is needed. */
+enum { ASK_BYTES_MIN = 64 << 10 };
 
 struct contents {
 	const struct delta *d;
 	const struct delta_inode *in;
 	const struct stream_sink *sink;
 	uint64_t size; /* that the receiver's file has by now */
+	unsigned flags;
 };
 
 static int put(struct contents *c, struct stream_record rec)
@@ -60,7 +65,7 @@ static int put_differences(struct contents *c, uint64_t off, struct wire_blob ba
 	return r;
 }
 
-static int send_data(struct contents *c, uint64_t off, uint64_t end)
+static int send_bytes(struct contents *c, uint64_t off, uint64_t end)
 {
 	const struct delta *d = c->d;
 	REPLY_SCOPE(base_bytes);
@@ -82,6 +87,60 @@ static int send_data(struct contents *c, uint64_t off, uint64_t end)
 			base.data.len = 0;
 		if (!r)
 			r = put_differences(c, off, base.data, target.data);
+	}
+	return r;
+}
+
+static int check_readable(const struct contents *c, uint64_t off, uint64_t end)
+{
+	int r = 0;
+
+	for (; !r && off < end; off += FILE_IO_MAX) {
+		struct msg_read_req req = { .ino = c->in->ino,
+					    .off = off,
+					    .len = (uint32_t)MIN(end - off, FILE_IO_MAX) };
+
+		r = fs_call_plain(c->d->calls, c->d->target, MSG_read, &req,
+				  &(struct msg_read_rep){ 0 });
+	}
+	return r;
+}
+
+/* Reserved space becomes a hole. */
+static int send_unread(struct contents *c, const struct msg_snapshot_range_rep *range)
+{
+	struct stream_record rec = { .kind = STREAM_punch, .off = range->off, .len = range->len };
+	int r = 0;
+
+	if (range->kind == SNAPSHOT_BLANK)
+		return range->off < c->in->base.size ? put(c, rec) : 0;
+	if (c->flags & SEND_READS_SHARED)
+		r = check_readable(c, range->off, range->off + range->len);
+	rec.kind = STREAM_share;
+	c->size = MAX(c->size, range->off + range->len);
+	return r ?: put(c, rec);
+}
+
+static int send_data(struct contents *c, uint64_t off, uint64_t end)
+{
+	struct msg_snapshot_range_req req = {
+		.id = c->d->target,
+		.ino = c->in->ino,
+		.kinds = SNAPSHOT_BLANK | (c->flags & SEND_SHARES ? SNAPSHOT_SHARED : 0)
+	};
+	int r = 0;
+
+	while (!r && off < end) {
+		struct msg_snapshot_range_rep range = { end };
+
+		req.off = off;
+		req.len = end - off;
+		if (req.len >= ASK_BYTES_MIN)
+			r = fs_call_range(c->d->calls, req, &range);
+		r = r ?: send_bytes(c, off, range.off);
+		if (!r && range.len)
+			r = send_unread(c, &range);
+		off = range.off + range.len;
 	}
 	return r;
 }
@@ -132,12 +191,13 @@ static int resize(struct contents *c)
 	return put(c, (struct stream_record){ .kind = STREAM_resize, .len = c->size });
 }
 
-int send_contents(const struct delta *d, struct delta_inode *in, const struct stream_sink *sink)
+int send_contents(const struct delta *d, struct delta_inode *in, unsigned flags,
+		  const struct stream_sink *sink)
 {
 	const uint64_t size = in->target.size;
 	const struct block_range head = { 0, 1 },
 				 tail = { MIN(in->base.size, size) / BLOCK_SIZE, blocks_of(size) };
-	struct contents c = { d, in, sink, in->base.size };
+	struct contents c = { d, in, sink, in->base.size, flags };
 	int r = ARRAY_ADD(in->ranges, in->nr_ranges, head) ?:
 			ARRAY_ADD(in->ranges, in->nr_ranges, tail);
 

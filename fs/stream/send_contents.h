@@ -6,7 +6,9 @@
 #include "fs/stream/delta.h"
 #include "fs/stream/stream.h"
 
-/* IN->base.size is 0 for a new file. Only bytes that differ from the base are sent. */
-int send_contents(const struct delta *d, struct delta_inode *in, const struct stream_sink *sink);
+/* IN->base.size is 0 for a new file. Only bytes that differ from the base are sent, or shared.
+ * FLAGS are those of stream_send(). */
+int send_contents(const struct delta *d, struct delta_inode *in, unsigned flags,
+		  const struct stream_sink *sink);
 
 #endif

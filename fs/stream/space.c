@@ -9,6 +9,7 @@
 #include "fs/inode/blocks.h"
 #include "fs/inode/inode.h"
 #include "fs/quota/room.h"
+#include "wire/snapshot.h"
 
 /* The keys of a record with their old versions, and what the primary wants free for a write. */
 enum { RECORD_BYTES = 512, SPARE_BYTES = 2 * ROOM_META + FILE_IO_MAX };
@@ -57,17 +58,34 @@ static uint64_t in_whole_blocks(uint64_t off, uint64_t len)
 	return blocks_of(off % BLOCK_SIZE + len) * BLOCK_SIZE;
 }
 
-/* The primary copies the blocks before it frees them. */
-static void count_cut(struct stream_space *s, uint64_t id, uint64_t off, uint64_t len)
+/* The primary copies the blocks before it frees them, unless they are blank or in objects. */
+static int count_cut(struct stream_space *s, uint64_t id, uint64_t off, uint64_t len)
 {
 	struct base_inode *in = find_inode(s, id);
-	uint64_t bytes;
+	struct msg_snapshot_range_rep shared;
+	uint64_t bytes, end;
 
 	if (!in || off >= in->size)
-		return;
-	bytes = MIN(in_whole_blocks(off, MIN(len, in->size - off)), in->unsaved);
+		return 0;
+	end = off + MIN(len, in->size - off);
+	for (bytes = in_whole_blocks(off, end - off); off < end; off = shared.off + shared.len) {
+		const struct msg_snapshot_range_req req = { .id = s->base,
+							    .ino = in->ino,
+							    .off = off,
+							    .len = end - off,
+							    .kinds = SNAPSHOT_SHARED |
+								     SNAPSHOT_BLANK };
+		int r = fs_call_range(s->calls, req, &shared);
+
+		if (r < 0)
+			return r;
+		bytes -= shared.len;
+		in->unsaved -= MIN(in->unsaved, shared.len);
+	}
+	bytes = MIN(bytes, in->unsaved);
 	in->unsaved -= bytes;
 	s->bytes += bytes;
+	return 0;
 }
 
 int stream_space_put(void *space, const struct stream_record *rec)
@@ -79,11 +97,10 @@ int stream_space_put(void *space, const struct stream_record *rec)
 	case STREAM_find:
 		return add_inode(s, rec);
 	case STREAM_resize:
-		count_cut(s, rec->id, rec->len, UINT64_MAX);
-		break;
+		return count_cut(s, rec->id, rec->len, UINT64_MAX);
 	case STREAM_punch:
-		count_cut(s, rec->id, rec->off, rec->len);
-		break;
+	case STREAM_share:
+		return count_cut(s, rec->id, rec->off, rec->len);
 	case STREAM_write:
 		s->bytes += in_whole_blocks(rec->off, rec->data.len);
 		break;

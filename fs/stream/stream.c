@@ -51,6 +51,8 @@ static void encode(struct wire_writer *w, const struct stream_record *rec)
 #include "fs/stream/records.def"
 #undef RECORD
 #undef F
+	case STREAM_share:
+		w->err = -EINVAL;
 	}
 }
 

@@ -15,6 +15,8 @@ enum stream_kind {
 #define RECORD(number, kind, fields) STREAM_##kind = (number),
 #include "fs/stream/records.def"
 #undef RECORD
+	/* In no stored stream: `len` bytes at `off` of `id` become those of the target snapshot. */
+	STREAM_share = 255,
 };
 
 /* records.def says which fields each kind has. Strings and data are borrowed. */
@@ -26,6 +28,16 @@ struct stream_record {
 	uint8_t flags;
 	const char *name, *base_name, *target;
 	struct wire_blob data;
+};
+
+/* The flags of stream_send(). */
+enum {
+	SEND_NAMES_ONLY = 1 << 0, /* for a diff: no contents and no extended attributes */
+	/* For a rollback. -EXDEV, before any record: the place of another filesystem would go. */
+	SEND_KEEPS_JUNCTIONS = 1 << 1,
+	SEND_SHARES = 1 << 2, /* For a rollback too: bytes in objects become a STREAM_share. */
+	SEND_READS_SHARED =
+		1 << 3, /* They are read all the same, so that a lost object gives -EIO. */
 };
 
 /* Who takes records. 0 or -errno. */

@@ -32,6 +32,7 @@
 #include "fuse/coherence/stores.h"
 #include "fuse/delegation/tenure.h"
 #include "wire/fileop.h"
+#include "wire/snapshot.h"
 
 enum { COPY_HERE_MAX = 64 << 10 }; /* bytes of a source that pass the mount in less time than a round trip takes */
 
@@ -532,11 +533,10 @@ static uint64_t spares_stores(const struct vnode *in, uint64_t off, uint64_t len
 	return off + len >= size ? len : len - len % page;
 }
 
-static void copy_done(struct request *rq, const void *rep_)
+static void end_copy(struct request *rq, uint64_t off, const struct msg_copy_range_rep *rep)
 {
-	struct vnode *in = vnode_find(rq->t->vnodes, rq->msg.copy_range.ino);
-	const struct msg_copy_range_rep *rep = rep_;
-	uint64_t off = rq->msg.copy_range.off, copied = spares_stores(in, off, rep->copied, rep->attr.size);
+	struct vnode *in = vnode_find(rq->t->vnodes, rq->ino);
+	uint64_t copied = spares_stores(in, off, rep->copied, rep->attr.size);
 
 	cache_put_attr(rq->t->cache, &rep->attr, rep->tokens, rq->stamp);
 	/* The rest is copied again, through the pages. A caller may also stop here, so they must not stay as they are. */
@@ -549,6 +549,19 @@ static void copy_done(struct request *rq, const void *rep_)
 	if (in)
 		late_size_raise(in, request_thread(rq), off + copied, uv_now(rq->t->loop));
 	reply_write(rq, copied);
+}
+
+static void copy_done(struct request *rq, const void *rep)
+{
+	end_copy(rq, rq->msg.copy_range.off, rep);
+}
+
+/* How many of LEN bytes at OFF of RQ's file the servers may copy. */
+static size_t copyable(const struct request *rq, off_t off, size_t len)
+{
+	const struct vnode *in = vnode_find(rq->t->vnodes, rq->ino);
+
+	return spares_stores(in, (uint64_t)off, len, in && in->kernel_size != VNODE_SIZE_UNSURE ? in->kernel_size : 0);
 }
 
 /* A copy by the servers would cost this mount the target, and with it a round trip for every later change of its attributes. */
@@ -566,12 +579,10 @@ static bool is_cheaper_here(struct fstree *t, uint64_t from, uint64_t to)
 void fuse_op_copy(fuse_req_t req, fuse_ino_t from, off_t from_off, fuse_ino_t ino, off_t off, size_t len)
 {
 	struct request *rq = request_new(req, ino);
-	const struct vnode *in;
 
 	if (!rq)
 		return;
-	in = vnode_find(rq->t->vnodes, rq->ino);
-	len = spares_stores(in, (uint64_t)off, len, in && in->kernel_size != VNODE_SIZE_UNSURE ? in->kernel_size : 0);
+	len = copyable(rq, off, len);
 	if (!len || is_cheaper_here(rq->t, fstree_ino(rq->t, from), rq->ino)) {
 		reply_err(rq, -EOPNOTSUPP);
 		return;
@@ -583,6 +594,49 @@ void fuse_op_copy(fuse_req_t req, fuse_ino_t from, off_t from_off, fuse_ino_t in
 							  .off = (uint64_t)off,
 							  .len = len };
 	reply_after(rq, MSG_copy_range, copy_done);
+}
+
+/* ENOSYS, from a server of an older version, would keep the kernel from ever asking again. */
+static void snapshot_copy_done(struct request *rq, int status, const void *rep_)
+{
+	const struct msg_snapshot_copy_rep *rep = rep_;
+
+	if (status < 0)
+		reply_err(rq, status == -ENOSYS ? -EOPNOTSUPP : status);
+	else
+		end_copy(rq, rq->size, &(struct msg_copy_range_rep){ rep->copied, rep->attr, rep->tokens });
+}
+
+/* With nothing to share, the kernel reads and writes, which leaves the target with this mount. */
+static void shared_found(struct request *rq, int status, const void *rep_)
+{
+	const struct msg_snapshot_range_req source = rq->msg.snapshot_range;
+	const struct msg_snapshot_range_rep *rep = rep_;
+
+	if (status < 0 || rep->off == source.off + source.len) {
+		reply_err(rq, -EOPNOTSUPP);
+		return;
+	}
+	rq->msg.snapshot_copy = (struct msg_snapshot_copy_req){ .cred = request_cred(rq),
+								.id = source.id,
+								.from = source.ino,
+								.from_off = source.off,
+								.ino = rq->ino,
+								.off = rq->size,
+								.len = source.len };
+	request_call(rq, MSG_snapshot_copy, snapshot_copy_done);
+}
+
+void fuse_op_copy_snapshot(fuse_req_t req, uint32_t snapshot, uint64_t from, off_t from_off, fuse_ino_t ino, off_t off, size_t len)
+{
+	struct request *rq = request_new(req, ino);
+
+	if (!rq)
+		return;
+	rq->size = (uint64_t)off;
+	rq->msg.snapshot_range = (struct msg_snapshot_range_req){ .id = snapshot, .ino = from, .off = (uint64_t)from_off,
+								    .len = copyable(rq, off, len), .kinds = SNAPSHOT_SHARED };
+	request_call(rq, MSG_snapshot_range, shared_found);
 }
 
 static void readlink_done(struct request *rq, const void *rep_)

@@ -16,6 +16,7 @@
 #include "fuse/request/reply.h"
 #include "fuse/ops/settle.h"
 #include "fuse/snapshot/snapshot_ops.h"
+#include "fuse/snapshot/views.h"
 #include "wire/snapshot.h"
 
 /*
@@ -192,11 +193,16 @@ static void ll_fsyncdir(fuse_req_t req, fuse_ino_t ino, int datasync, struct fus
 static void ll_copy_file_range(fuse_req_t req, fuse_ino_t from, off_t from_off, struct fuse_file_info *from_fi, fuse_ino_t ino, off_t off,
 			       struct fuse_file_info *fi, size_t len, int flags)
 {
+	const struct kept_view *view = mount_is_snapshot_node(from) ? view_of(mount_of(req), from) : NULL;
+	const struct fstree *t = fstree_of(req, ino);
+
 	(void)from_fi;
 	(void)fi;
 	(void)flags;
+	if (view && t && view->fs == t->fs)
+		fuse_op_copy_snapshot(req, view->snapshot, from & JUNCTION_INO_MAX, from_off, ino, off, len);
 	/* Between filesystems the kernel then reads and writes by itself. */
-	if (fstree_of(req, from) != fstree_of(req, ino))
+	else if (fstree_of(req, from) != t)
 		reply_raw_err(req, -EXDEV);
 	else
 		fuse_op_copy(req, from, from_off, ino, off, len);

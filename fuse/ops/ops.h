@@ -46,6 +46,8 @@ void fuse_op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_fil
 void fuse_op_seek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, struct fuse_file_info *fi);
 void fuse_op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, off_t len, struct fuse_file_info *fi);
 void fuse_op_copy(fuse_req_t req, fuse_ino_t from, off_t from_off, fuse_ino_t ino, off_t off, size_t len);
+/* FROM is an inode of that snapshot of INO's filesystem. */
+void fuse_op_copy_snapshot(fuse_req_t req, uint32_t snapshot, uint64_t from, off_t from_off, fuse_ino_t ino, off_t off, size_t len);
 void fuse_op_readlink(fuse_req_t req, fuse_ino_t ino);
 /* op_dir.c */
 void fuse_op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);

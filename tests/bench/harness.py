@@ -23,19 +23,20 @@ def run(*command, timeout=120, **kw):
 class Lab:
     """A cluster for the time of a `with`. SOURCE is the tree whose tests/lab knows that build."""
 
-    def __init__(self, build, name="bench", source=TOP, nr_nodes=None):
+    def __init__(self, build, name="bench", source=TOP, nr_nodes=None, options=()):
         self.base = [source / "tests/lab"]
         # The baselines and the client without a replica need unspread data. Other runs set spread=on.
         self.env = dict(os.environ, CFS_SPREAD="off", CFS_LAB=name, CFS_BUILDDIR=str(build))
         self.build = build
         self.name = name
+        self.options = options
         self.nr_nodes = nr_nodes or len(NODES)
 
     def __call__(self, *verb, timeout=120, **kw):
         return run(*self.base, *verb, timeout=timeout, env=self.env, **kw)
 
     def __enter__(self):
-        self("up", self.nr_nodes, "--build", self.build, timeout=600)
+        self("up", self.nr_nodes, "--build", self.build, *self.options, timeout=600)
         return self
 
     def __exit__(self, *_):

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`growth --operations` and `growth --returns`: does the cost follow the job at ten times the size?"""
+"""`growth --operations`, `--returns` and `--space`: does the cost follow the job?"""
 import json
 import os
 import pathlib
 import re
+import subprocess
 import sys
 import time
 
@@ -158,6 +159,49 @@ def measure_returns(build):
     print(f"after a kill: received {received:.2f} times the changed bytes")
     print(f"after a power loss: read {read:.2f} % of the stored bytes")
     return {"received": received, "read_percent": read}, received <= 2 and read <= 5
+
+
+# ---- space and memory ----
+
+VOLUMES, SPREAD_BYTES = 24, 1200 << 20
+
+
+def add_disks():
+    """A disk brings two data volumes, and with three nodes each node has a replica of all."""
+    script = """for name in a b c; do
+        truncate -s 2G /tmp/$name.img; mkfs.ext4 -q -F /tmp/$name.img
+        mkdir /run/$name; mount -o loop /tmp/$name.img /run/$name; cfs disk add /run/$name
+    done"""
+    subprocess.run(["sh", "-ec", script], check=True)
+
+
+def stored_bytes(lab):
+    return int(lab.node("node1", "du", "-scB1", "/var/lib/cfs", "/run/a", "/run/b", "/run/c").split()[-2])
+
+
+def measure_space(build):
+    with Lab(build, os.environ.get("CFS_LAB", "growth"), options=["--spread"]) as lab:
+        for node in NODES:
+            in_node(lab, node, "add_disks")
+        lab.node("node1", "cfs", "fs", "set", "root", "spread=on")
+        for _ in range(120):
+            if len(lab.status()["data_volumes"]) == VOLUMES:
+                break
+            time.sleep(1)
+        else:
+            sys.exit(f"the cluster has not made {VOLUMES} data volumes")
+        await_health(lab)
+        in_node(lab, "node2", "write", "/cluster/image", SPREAD_BYTES)
+        lab.node("node2", "cfs", "sync")
+        time.sleep(60)
+        memory = max(usage([daemons(lab, node, ["cfsd"])])["memory_mb"] for node in NODES)
+        lab.node("node2", "sh", "-ec", "cfs snapshot create root first; rm /cluster/image; cfs sync")
+        before = stored_bytes(lab)
+        lab.node("node2", "sh", "-ec", "cfs snapshot rollback root first; cfs sync", timeout=600)
+        extra = 100 * (stored_bytes(lab) - before) / SPREAD_BYTES
+    print(f"the largest idle cfsd with {VOLUMES} data volumes: {memory:.0f} MB")
+    print(f"the rollback of a removed spread file: {extra:.2f} % extra space")
+    return {"idle_mb": memory, "extra_percent": extra}, memory <= 250 and extra <= 2
 
 
 if __name__ == "__main__":

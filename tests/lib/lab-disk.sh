@@ -65,7 +65,9 @@ disk_mount() # NODE
 # The machine that comes back is another one by its boot id.
 disk_unmount()
 {
-	umount /var/lib/cfs /run/disk
+	# A killed daemon has no /proc/PID/exe any more while the kernel still closes its files.
+	wait_for 20 "the files on the disk to be closed" umount /var/lib/cfs 2>/dev/null || umount /var/lib/cfs
+	umount /run/disk
 	[[ -e /run/boot_id ]] || { touch /run/boot_id; mount --bind /run/boot_id /proc/sys/kernel/random/boot_id; }
 	cat /proc/sys/kernel/random/uuid >/run/boot_id
 }

@@ -147,6 +147,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case OPT_MEMORY:
 		if (input_size(input_of(arg), &bytes) < 0 || bytes < BUDGET_MIN)
 			argp_error(state, "--memory must be a size of at least %zuM, such as 2G, not '%s'", BUDGET_MIN >> 20, arg);
+		if (bytes / (uint64_t)sysconf(_SC_PAGESIZE) > (uint64_t)sysconf(_SC_PHYS_PAGES))
+			argp_error(state, "--memory=%s is more than this machine has; choose a smaller size", arg);
 		d->cfsd.memory = bytes;
 		return 0;
 	case OPT_RDMA:

@@ -9,6 +9,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <urcu/urcu-bp.h>
 /* This one needs the flavour before it. */
 #include <urcu/rculfhash.h>
@@ -26,6 +27,7 @@
 
 enum {
 	BYTES_PER_BUCKET = 512, /* the table never grows, so liburcu needs no thread for that */
+	BUCKETS_MAX = 1 << 17, /* each takes 16 bytes at once */
 	MALLOC_BYTES = 16,
 	SPARED_MAX = 8, /* so many entries at most are passed over to find one that was not used */
 };
@@ -208,6 +210,7 @@ int key_cache_new(size_t max_bytes, struct key_cache **ret_c)
 
 	if (!c)
 		return -ENOMEM;
+	max_bytes = MIN(max_bytes, (size_t)BUCKETS_MAX * BYTES_PER_BUCKET);
 	while (buckets < max_bytes / BYTES_PER_BUCKET)
 		buckets *= 2;
 	c->max_bytes = max_bytes;

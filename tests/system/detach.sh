@@ -87,3 +87,6 @@ eventually 20 "cfsd says that it stops" on node2 grep -qx READY=1STOPPING=1 /tmp
 
 step "a wrong number of threads is refused"
 must_fail "must be a number from 0 to 64" on node2 cfsd --tls-threads=65
+
+step "a memory budget that the machine cannot have is refused"
+must_fail "more than this machine has" on node2 cfsd --memory=1E

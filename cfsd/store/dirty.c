@@ -10,11 +10,13 @@
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/hash.h"
+#include "common/nsec.h"
 #include "fs/inode/inode.h"
 
 enum { KIND_FILE = 'U', KIND_STATE = 'W', KIND_AT = 9, KEY_LEN = 18, VALUE_LEN = 16 };
 /* As long as Linux leaves a page dirty, so that these syncs write little early. */
 enum { PERIOD_MS = 30000 };
+enum { SYNC_BUDGET_NS = 100 * 1000 * 1000 };
 
 #define NONE UINT64_MAX
 
@@ -38,9 +40,12 @@ struct dirty_file {
 
 void dirty_init(struct dirty *d, struct meta *meta, struct data *data)
 {
-	*d = (struct dirty){
-		.meta = meta, .data = data, .period_ms = PERIOD_MS, .is_frozen = true
-	};
+	*d = (struct dirty){ .meta = meta,
+			     .data = data,
+			     .period_ms = PERIOD_MS,
+			     .sync_budget_ns = SYNC_BUDGET_NS,
+			     .nr_affordable = DIRTY_SYNCS_MAX,
+			     .is_frozen = true };
 	pthread_mutex_init(&d->lock, NULL);
 }
 
@@ -192,11 +197,13 @@ static int note_overwrite(struct dirty *d, struct dirty_file *f)
 	/* The key that ends either state follows this record's batch in LevelDB's log. */
 	if (d->covers_all || d->state == DIRTY_STARTING)
 		return 0;
-	d->covers_all = d->nr_overwritten > DIRTY_SYNCS_MAX;
-	if (d->covers_all)
+	d->covers_all = d->nr_overwritten > DIRTY_SYNCS_MAX && d->sync_ns >= d->sync_budget_ns;
+	if (d->covers_all) {
+		d->nr_affordable = d->nr_overwritten - 1;
 		put_state(true, &now);
-	else
+	} else {
 		put_file(f, &now);
+	}
 	r = save(d, &now);
 	return r < 0 ? r : 1;
 }
@@ -254,8 +261,14 @@ int dirty_note_extent(struct dirty *d, const struct trims *t, const struct exten
 		      struct batch *b)
 {
 	int r = note_extent(d, t, e, b);
+	uint64_t start_ns;
 
-	return r > 0 ? meta_sync(d->meta) : r;
+	if (r <= 0)
+		return r;
+	start_ns = clock_ns(CLOCK_MONOTONIC);
+	r = meta_sync(d->meta);
+	d->sync_ns += clock_ns(CLOCK_MONOTONIC) - start_ns;
+	return r;
 }
 
 int dirty_note_growth(struct dirty *d, uint64_t ino, uint64_t length, struct batch *b)
@@ -373,11 +386,12 @@ int dirty_next_period(struct dirty *d)
 	int r;
 
 	/* Each file has its own mark too. */
-	if (d->covers_all && d->nr_overwritten <= DIRTY_SYNCS_MAX && may_clear(d)) {
+	if (d->covers_all && d->nr_overwritten <= d->nr_affordable && may_clear(d)) {
 		d->covers_all = false;
 		put_state(false, &b);
 	}
 	d->nr_overwritten = 0;
+	d->sync_ns = 0;
 	d->last_period_start = d->period_start;
 	d->period_start = d->nr_records;
 	r = save(d, &b);

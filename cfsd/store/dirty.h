@@ -16,7 +16,8 @@
 
 #include "cfsd/store/store_trim.h"
 
-/* Overwrites in more files than this within one period get a single mark for all files. */
+/* Overwrites in more files than this within one period get a single mark for all files, once their
+   syncs have used up `sync_budget_ns`. */
 enum { DIRTY_SYNCS_MAX = 16 };
 
 enum dirty_state {
@@ -29,6 +30,7 @@ struct dirty {
 	struct meta *meta;
 	struct data *data;
 	uint64_t period_ms; /* between two syncs in the background */
+	uint64_t sync_budget_ns; /* for the syncs of marks in one period */
 
 	pthread_mutex_t lock; /* guards all below */
 	enum dirty_state state;
@@ -39,6 +41,8 @@ struct dirty {
 	uint64_t nr_syncs; /* that have begun */
 	uint64_t period_start, last_period_start; /* values of nr_records */
 	unsigned nr_overwritten; /* files, in this period */
+	unsigned nr_affordable; /* how many of them had their own sync before `covers_all` */
+	uint64_t sync_ns; /* spent on these syncs, in this period; the store's thread alone */
 };
 
 void dirty_init(struct dirty *d, struct meta *meta, struct data *data);

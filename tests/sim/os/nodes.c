@@ -90,6 +90,9 @@ int __wrap_store_open_replica(const char *dir, const char *witness_path, struct 
 	/* A run is shorter than the product's period. */
 	if (!r && world_chance(n->p.w, 700000))
 		store_dirty(*ret_s)->period_ms = world_between(n->p.w, 50, 2000);
+	/* A run overwrites too few files to use up the product's budget. */
+	if (!r)
+		store_dirty(*ret_s)->sync_budget_ns = 0;
 	if (!r)
 		durable_check(dir, *ret_s);
 	n->run->nr_unopened += r < 0;

@@ -29,6 +29,8 @@ static int counting_apply(struct meta *m, const void *batch, size_t len, bool sy
 static void open_store(void)
 {
 	cr_assert_eq(store_open_in(boot, meta, data, &s), 0);
+	/* As on a slow disk. */
+	store_dirty(s)->sync_budget_ns = 0;
 }
 
 static void set_up_without_marks(void)
@@ -243,6 +245,16 @@ Test(dirty, overwrites_in_many_files_take_few_syncs)
 {
 	cr_assert_eq(overwrite_many(), DIRTY_SYNCS_MAX + 1);
 	lose_power(true);
+	cr_assert_eq(first_byte(MANY, 0), 'b');
+}
+
+Test(dirty, a_fast_disk_marks_each_of_many_files)
+{
+	store_dirty(s)->sync_budget_ns = UINT64_MAX;
+	cr_assert_eq(overwrite_many(), MANY - OTHER + 1);
+	damage(INO, "xx");
+	lose_power(true);
+	cr_assert_eq(first_byte(INO, 0), -EIO);
 	cr_assert_eq(first_byte(MANY, 0), 'b');
 }
 

@@ -31,6 +31,8 @@ struct data_ops {
 	ssize_t (*read_disk)(struct data *d, uint64_t ino, void *buf, size_t len, uint64_t off);
 	/* What is durable of it is read from the disk next time, not from memory. NULL: there is no difference. */
 	void (*uncache)(struct data *d, uint64_t ino, uint64_t off, uint64_t len);
+	/* If OFF is in reserved space, forgets the zeros that were read there, up to END: seek() takes them for data. May be NULL. */
+	void (*uncache_reserved)(struct data *d, uint64_t ino, uint64_t off, uint64_t end);
 	/* The first byte from OFF on that was written, or (HOLE) was not, into ret_off; -ENXIO: none up to the end of the backing
 	   file. */
 	int (*seek)(struct data *d, uint64_t ino, uint64_t off, bool hole, uint64_t *ret_off);
@@ -52,6 +54,8 @@ struct data_ops {
 	/* The three above take as long as the file has pieces on the disk. How far from OFF on, up to END, it is a moment.
 	   NULL: always. */
 	uint64_t (*span)(struct data *d, uint64_t ino, uint64_t off, uint64_t end);
+	/* The size of the largest file that the disk can have. NULL: it has no limit. */
+	uint64_t (*size_max)(struct data *d);
 	/* All backing files, malloc'ed. */
 	int (*list)(struct data *d, struct data_item **ret_files, size_t *ret_n);
 	/* Makes the file durable (INO 0: every file). May block long: called from a worker thread. */

@@ -77,6 +77,7 @@ struct data_file {
 	struct data data;
 	int dir;
 	atomic_bool no_holes;	 /* the filesystem cannot punch any */
+	_Atomic uint64_t size_max; /* 0: not known yet */
 	pthread_mutex_t lock;	 /* guards all below */
 	struct open_file *files; /* the least recently used first */
 	/* Files made in each directory since the start, and how many of them its last finished sync covers. */
@@ -518,6 +519,42 @@ static uint64_t file_span(struct data *data, uint64_t ino, uint64_t off, uint64_
 	return last->fe_logical + last->fe_length;
 }
 
+static void file_uncache_reserved(struct data *data, uint64_t ino, uint64_t off, uint64_t end)
+{
+	struct data_file *d = (struct data_file *)data;
+	union {
+		struct fiemap map;
+		uint8_t room[sizeof(struct fiemap) + sizeof(struct fiemap_extent)];
+	} m = { .map = { .fm_start = off, .fm_length = 1, .fm_extent_count = 1 } };
+	const struct fiemap_extent *e = m.map.fm_extents;
+	struct open_file *f;
+
+	if (file_get(d, ino, false, &f) < 0)
+		return;
+	if (ioctl(f->fd, FS_IOC_FIEMAP, &m) == 0 && m.map.fm_mapped_extents && e->fe_flags & FIEMAP_EXTENT_UNWRITTEN)
+		uncached_drop(f->fd, off, MIN(end, e->fe_logical + e->fe_length) - off);
+	file_put(d, f);
+}
+
+/* lseek(2) refuses an offset that no file can have. */
+static uint64_t file_size_max(struct data *data)
+{
+	struct data_file *d = (struct data_file *)data;
+	_cleanup_close_ int fd = -1;
+	uint64_t size = atomic_load(&d->size_max);
+
+	if (size)
+		return size;
+	fd = openat(d->dir, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+	if (fd < 0)
+		return UINT64_MAX;
+	for (uint64_t bit = (uint64_t)1 << 62; bit; bit >>= 1)
+		if (lseek(fd, (off_t)(size | bit), SEEK_SET) >= 0)
+			size |= bit;
+	atomic_store(&d->size_max, size);
+	return size;
+}
+
 /* A new file is durable when its name is, too. Two workers may do this at once: each waits for a sync of its own. */
 static int sync_directory(struct data_file *d, uint64_t ino)
 {
@@ -705,6 +742,7 @@ int data_file_open(const char *dir, struct data **ret_d)
 		.read_now = file_read_now,
 		.read_disk = file_read_disk,
 		.uncache = file_uncache,
+		.uncache_reserved = file_uncache_reserved,
 		.length = file_length,
 		.write = file_write,
 		.copy = file_copy,
@@ -714,6 +752,7 @@ int data_file_open(const char *dir, struct data **ret_d)
 		.reserve = file_reserve,
 		.remove = file_remove,
 		.span = file_span,
+		.size_max = file_size_max,
 		.list = file_list,
 		.sync = file_sync,
 		.open_async = file_open_async,

@@ -416,17 +416,32 @@ static int view_seek(void *files, uint64_t ino, uint64_t off, bool hole, uint64_
 /* A hole in the backing file under a checksum is damage. */
 static uint64_t view_blank_end(void *files, uint64_t ino, uint64_t off, uint64_t end)
 {
+	struct data *d = store_data(files);
 	uint64_t data = end, row;
-	int r = view_seek(files, ino, off, false, &data);
+	int r;
 
-	if ((r < 0 && r != -ENXIO) || data <= off || checksums_next_row(store_meta(files), ino, off, &row) < 0)
+	if (checksums_next_row(store_meta(files), ino, off, &row) < 0 || row <= off)
 		return off;
-	return MAX(off, MIN(MIN(data, row), end));
+	end = MIN(end, row);
+	r = view_seek(files, ino, off, false, &data);
+	if (!r && data < end && d->ops->uncache_reserved) {
+		d->ops->uncache_reserved(d, ino, data, row);
+		data = end;
+		r = view_seek(files, ino, off, false, &data);
+	}
+	return r < 0 && r != -ENXIO ? off : MAX(off, MIN(data, end));
+}
+
+static uint64_t view_size_max(void *files)
+{
+	struct data *d = store_data(files);
+
+	return d->ops->size_max ? d->ops->size_max(d) : UINT64_MAX;
 }
 
 static void make_view(struct store *s)
 {
-	static const struct fs_disk disk = { view_check, view_shares, view_is_scattered, view_seek, view_blank_end };
+	static const struct fs_disk disk = { view_check, view_shares, view_is_scattered, view_seek, view_blank_end, view_size_max };
 
 	s->view = meta_view(s->meta);
 	s->view.files = s;

@@ -60,6 +60,8 @@ struct fs_disk {
 	int (*seek)(void *files, uint64_t ino, uint64_t off, bool hole, uint64_t *ret_off);
 	/* How far from OFF on, up to END, it surely has only zeros that were never written, as in reserved space. */
 	uint64_t (*blank_end)(void *files, uint64_t ino, uint64_t off, uint64_t end);
+	/* The size of the largest file that the disk can have. */
+	uint64_t (*size_max)(void *files);
 };
 
 /* A value that is freed at the end of its scope. */

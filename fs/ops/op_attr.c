@@ -13,7 +13,7 @@ static int set_size(struct op_env *env, struct inode *in, uint64_t size, struct 
 		return inode_is_dir(in) ? -EISDIR : -EINVAL;
 	if (env->undo && size < in->size)
 		return undo_truncate(env, in, size, txn);
-	return size > INODE_SIZE_MAX ? -EFBIG : content_set_size(env, in, size, txn);
+	return size > op_size_max(env, size) ? -EFBIG : content_set_size(env, in, size, txn);
 }
 
 /* utimensat(2): a given time is taken as it is, "now" is the time of the change. */

@@ -60,6 +60,15 @@ static inline int op_open_snapshot(const struct op_env *env, uint32_t id, struct
 	return 0;
 }
 
+/* The limit for a file that is to grow to SIZE. Some disks have a lower one than CFS, but none a lower one than ext2's 16 GiB. */
+static inline uint64_t op_size_max(const struct op_env *env, uint64_t size)
+{
+	const struct fs_view *view = env->view;
+	uint64_t max = size > (uint64_t)16 << 30 && view->disk && view->disk->size_max ? view->disk->size_max(view->files) : UINT64_MAX;
+
+	return max < INODE_SIZE_MAX ? max : INODE_SIZE_MAX;
+}
+
 /* All that the operation has put into env->scratch. */
 static inline struct wire_blob op_scratch(const struct op_env *env)
 {

@@ -170,10 +170,9 @@ int op_write(struct op_env *env, const struct msg_write_req *req, struct msg_wri
 	/* A kernel writes whole pages back, up to the end as it knows it. Since then another node may have cut the file. */
 	if (req->flags & WRITE_PAGES)
 		len = within(&in, off, len);
-	if (len && off >= INODE_SIZE_MAX)
+	if (len && off >= op_size_max(env, off))
 		return -EFBIG;
-	if (len > INODE_SIZE_MAX - off)
-		len = INODE_SIZE_MAX - off;
+	len = MIN(len, op_size_max(env, off + len) - off);
 	before = in;
 	rep->off = off;
 	if (len) {
@@ -262,7 +261,7 @@ int op_fallocate(struct op_env *env, const struct msg_fallocate_req *req, struct
 		return -EOPNOTSUPP;
 	if (!req->len)
 		return -EINVAL;
-	if (req->off > INODE_SIZE_MAX || req->len > INODE_SIZE_MAX - req->off)
+	if (req->off > INODE_SIZE_MAX || req->len > INODE_SIZE_MAX || req->off + req->len > op_size_max(env, req->off + req->len))
 		return -EFBIG;
 	env->room.taken = 0;
 	if (req->mode & FALLOC_FL_PUNCH_HOLE)
@@ -417,9 +416,9 @@ static int load(struct op_env *env, const struct snapshot_view *snapshot, const 
 	if (r < 0)
 		return r;
 	c.len = within(&c.from, c.from_off, c.len);
-	if (c.len && c.off >= INODE_SIZE_MAX)
+	if (c.len && c.off >= op_size_max(env, c.off))
 		return -EFBIG;
-	c.len = MIN(c.len, INODE_SIZE_MAX - c.off);
+	c.len = MIN(c.len, op_size_max(env, c.off + c.len) - c.off);
 	if (c.len && !snapshot && req->from == req->ino && c.off < c.from_off + c.len && c.from_off < c.off + c.len)
 		return -EINVAL;
 	*ret_c = c;

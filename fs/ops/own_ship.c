@@ -10,6 +10,7 @@
 
 #include "fs/inode/dentry.h"
 #include "fs/objects/object.h"
+#include "fs/ops/op_impl.h"
 #include "fs/ops/own.h"
 #include "fs/kv/store_keys.h"
 
@@ -200,7 +201,7 @@ static int unload_extents(struct unloading *u)
 	int r;
 
 	while ((r = extent_next(extents->p, extents->len, &at, &e)) > 0) {
-		if (e.kind == EXTENT_COPY || e.kind == EXTENT_RESERVE || e.off + e.len > INODE_SIZE_MAX)
+		if (e.kind == EXTENT_COPY || e.kind == EXTENT_RESERVE || e.off + e.len > op_size_max(u->env, e.off + e.len))
 			return -EBADMSG;
 		if (!has_inode(u, e.ino))
 			return -ESTALE;

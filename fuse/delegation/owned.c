@@ -14,6 +14,7 @@
 #include "common/array.h"
 #include "fs/inode/dentry.h"
 #include "fs/inode/inode.h"
+#include "fs/objects/object.h"
 #include "fs/ops/own.h"
 #include "fs/quota/promise.h"
 #include "fs/kv/store_keys.h"
@@ -509,11 +510,18 @@ static bool makes_inode(const struct owned *o, const struct txn *txn)
 static void check_change(struct owned *o, const struct txn *txn)
 {
 	const bool cuts_much = own_cut_bytes(txn) > OWN_SHIP_BYTES;
+	/* Only the server knows whether its disk can have a larger file. */
+	const uint64_t large = (uint64_t)1 << 40;
+	struct wire_blob parts = wire_blob_of(&txn->parts);
+	struct wire_object_part part;
 	struct extent e;
 
 	for (size_t at = 0; extent_next(txn->extents.buf, txn->extents.len, &at, &e) > 0;)
-		if (e.kind == EXTENT_COPY || e.kind == EXTENT_RESERVE || cuts_much)
+		if (e.kind == EXTENT_COPY || e.kind == EXTENT_RESERVE || cuts_much || e.off + e.len > large)
 			lacks(o, (struct owned_lack){ LACKS_SERVER, e.ino });
+	while (object_parts_next(&parts, &part) > 0)
+		if (part.off + part.len > large)
+			lacks(o, (struct owned_lack){ LACKS_SERVER, part.ino });
 	if (!owned_numbers_left(o) && makes_inode(o, txn))
 		lacks(o, (struct owned_lack){ LACKS_NUMBERS, 0 });
 	for (size_t i = 0; i < txn->charges.nr; i++)

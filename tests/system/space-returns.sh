@@ -73,6 +73,7 @@ on node1 sh -ec 'cfs fs create plain --at /cluster/plain --spread off >/dev/null
 		fallocate -l 70M $file
 		echo some bytes | dd of=$file bs=1M seek=40 conv=notrunc,fsync status=none
 	done
+	cat /cluster/plain/file >/dev/null
 	cfs snapshot create plain first >/dev/null'
 (($(on node1 cfs snapshot send plain first | wc -c) < 1 << 20)) || fail "the stream has the reserved space"
 scrub_is_clean node1 plain

@@ -51,6 +51,9 @@ int __wrap_lanes_new(const struct lanes_conf *conf, const struct file_service_ho
 	/* It also writes too little to fill a journal, or the memory budget. */
 	if (c.service.cache_bytes <= 512)
 		c.service.journal_bytes = 16 * c.service.cache_bytes;
+	/* Some rules matter only in a full resync, which a journal makes rare. */
+	if (c.service.cache_bytes == 1024)
+		c.service.journal_bytes = 0;
 	if (c.service.cache_bytes >= 8192)
 		c.service.budget->logs.limit = c.service.budget->buffers.limit = c.service.cache_bytes / 8;
 	if (world_chance(os_self->w, 200000)) {

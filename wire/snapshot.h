@@ -127,7 +127,10 @@ enum snapshot_question {
 	/* The keys D of directory `dir` in snapshot `id` that lead to any of the sorted `inodes`.
 	 */
 	SNAPSHOT_NAMES = 2,
-	/* `bytes`: what removing snapshot `id` would free, of the part that this request has seen.
+	/*
+	 * `bytes`: what removing snapshot `id` would free, of the part that this request has seen.
+	 * A row of a shared object gives the object's key `o` instead, with le64 the row's length,
+	 * le64 the length of all rows of the object, and le64 its size.
 	 */
 	SNAPSHOT_SPACE = 3,
 	/*

@@ -11,15 +11,18 @@
 #include "cli/snapshot/snapshot.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
+#include "fs/snapshot/freed_space.h"
 
 /* -ESTALE: it has just been removed. */
 static int add_snapshot(struct link *l, const struct snapshot *s, bool has_space, json_t *rows)
 {
 	const struct msg_snapshot_query_req req = { .what = SNAPSHOT_SPACE, .id = s->id };
 	char guid[17];
+	struct shared_object *shared = NULL;
 	uint64_t bytes = 0;
-	int r = has_space ? fs_call_query(&l->calls, req, NULL, NULL, &bytes) : 0;
+	int r = has_space ? fs_call_query(&l->calls, req, shared_objects_add, &shared, &bytes) : 0;
 
+	bytes += shared_objects_end(shared);
 	if (r < 0)
 		return r;
 	snprintf(guid, sizeof(guid), "%016" PRIx64, s->guid);

@@ -233,13 +233,28 @@ static int list_names(struct query *q)
 
 /* ---- space ---- */
 
+/* Within a removed file, the cursor is the index row of its inode and a be64 offset. */
+enum { INODE_ROW_LEN = 14, INODE_ROW_INO = 5 };
+
 static int add_up_space(struct query *q)
 {
-	struct removal rm = { q->sv.snapshot, q->cursor, KEYS_PER_REQUEST / 2, 0 };
-	int r = removal_step(&q->sv.all, &rm, (struct wire_logpos){ 0 }, NULL);
+	struct freed_space freed = { .live = q->sv.all.live, .shared = &q->items };
+	struct removal rm = { q->sv.snapshot, q->cursor, KEYS_PER_REQUEST / 2, &freed };
+	int r;
 
-	q->bytes = rm.freed_bytes;
-	q->cursor = r > 0 ? rm.after : (struct meta_key){ 0 };
+	if (rm.after.len == INODE_ROW_LEN + sizeof(freed.off) &&
+	    rm.after.b[INODE_ROW_LEN - 1] == META_INODE) {
+		freed.file = get_be64(rm.after.b + INODE_ROW_INO);
+		freed.off = get_be64(rm.after.b + INODE_ROW_LEN);
+		rm.after.len = INODE_ROW_LEN;
+		r = freed_space_continue(&freed) ?: 1;
+	} else {
+		r = removal_step(&q->sv.all, &rm, (struct wire_logpos){ 0 }, NULL);
+	}
+	q->bytes = freed.bytes;
+	if (freed.file)
+		meta_key_add(&rm.after, freed.off, sizeof(freed.off));
+	q->cursor = r > 0 || freed.file ? rm.after : (struct meta_key){ 0 };
 	return MIN(r, 0);
 }
 

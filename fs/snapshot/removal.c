@@ -43,9 +43,8 @@ static int pass_blocks(struct step *st, const struct meta_key *key, struct view_
 	if (r)
 		return r;
 	wanted &= row.saved & ~theirs.saved;
-	st->rm->freed_bytes += (uint64_t)__builtin_popcountll(row.saved & ~wanted) * BLOCK_SIZE;
 	if (!st->txn)
-		return 0;
+		return freed_space_add_blocks(st->rm->freed, &row, ~wanted);
 	r = shadow_free(st->all->live, &st->frees, &row, ~wanted, st->txn);
 	if (r < 0 || !wanted)
 		return r;
@@ -77,9 +76,12 @@ static int release_removed_file(struct step *st, const struct meta_key *key, str
 	r = version_each(st->all, key, 0, other_has_blocks, st);
 	if (r)
 		return MIN(r, 0);
-	if (!inode_decode(0, val.p, val.len, &old))
-		st->rm->freed_bytes += MIN(old.blocks, live.blocks) * BLOCK_SIZE;
-	return st->txn ? hidden_inode_remove(st->txn, live.ino) : 0;
+	if (st->txn)
+		return hidden_inode_remove(st->txn, live.ino);
+	if (inode_decode(0, val.p, val.len, &old) < 0)
+		return 0;
+	return freed_space_add_file(st->rm->freed, live.ino,
+				    MIN(old.blocks, live.blocks) * BLOCK_SIZE);
 }
 
 /* The heir needs to know that an inode was absent, but nothing else of it. */
@@ -105,7 +107,8 @@ static int pass_key(struct step *st, const struct meta_key *key, struct view_val
 		return version_put(&st->txn->meta, key, st->heir.snapshot->id, val.p, val.len);
 	if (r)
 		return 0;
-	st->rm->freed_bytes += key->len + val.len;
+	if (!st->txn)
+		st->rm->freed->bytes += key->len + val.len;
 	return key->b[0] == META_INODE ? release_removed_file(st, key, val) : 0;
 }
 
@@ -133,7 +136,8 @@ static int pass_some(struct step *st)
 	PREFIX_SCAN(s, st->all->live, &prefix, meta_key_behind(&from));
 
 	for (unsigned n = 0; prefix_next(&s); n++) {
-		if (n == rm->nr_rows || (st->txn && st->txn->meta.len >= STEP_BYTES))
+		if (n == rm->nr_rows || (st->txn ? st->txn->meta.len >= STEP_BYTES :
+						   freed_space_is_step_over(rm->freed)))
 			return 1;
 		s.scan.err = pass_version(st, &s.scan.at);
 		rm->after = meta_key_copy(s.scan.at.key, s.scan.at.klen);

@@ -6,14 +6,14 @@
 #ifndef CFS_FS_SNAPSHOT_REMOVAL_H
 #define CFS_FS_SNAPSHOT_REMOVAL_H
 
-#include "fs/snapshot/versions.h"
+#include "fs/snapshot/freed_space.h"
 
 /* A walk through the index of one snapshot. */
 struct removal {
 	const struct snapshot *snapshot;
 	struct meta_key after; /* the last index row that it has seen; empty at first */
 	unsigned nr_rows; /* of one step */
-	uint64_t freed_bytes;
+	struct freed_space *freed; /* NULL if there is a transaction */
 };
 
 /*

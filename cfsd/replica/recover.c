@@ -114,9 +114,10 @@ static void begin(void *ctx, int status)
 /* Why this replica may lack synced changes too, apart from damage. */
 static unsigned loss_causes(struct volume *v)
 {
+	const struct config_fs *fs = repl_config(v->repl);
 	unsigned causes = repl_is_restored(v->repl) ? LOSS_RESTORED : 0;
 
-	if (store_position(v->store).epoch < repl_config(v->repl)->stale_epoch)
+	if (store_position(v->store).epoch < fs->stale_epoch && !fs->stale_has_synced)
 		causes |= LOSS_STALE;
 	return causes;
 }

@@ -331,6 +331,7 @@ static void report(struct volume *v)
 						    .unconfirmed = repl_is_unconfirmed(v->repl),
 						    .restored = repl_is_restored(v->repl),
 						    .repaired = is_repaired,
+						    .owes_sync = background_sync_is_owed(v),
 						    .was_in_sync = v->rollback.was_in_sync,
 						    .damaged = !v->recovering && damage_is_known(v->store),
 						    .checking = meta_check_is_awaited(v) });

@@ -4,6 +4,7 @@
 #include "cfsd/store/dirty.h"
 #include "cfsd/volume/errand.h"
 #include "cfsd/volume/loss.h"
+#include "common/fault.h"
 
 static int run(struct store *s, void *ctx)
 {
@@ -22,7 +23,15 @@ static void done(void *ctx, int status)
 static bool may_sync(const struct volume *v)
 {
 	return v->svc->config->level >= MARKS_LEVEL && repl_copy(v->repl) == LEASE_COPY_WHOLE &&
-	       !v->is_syncing && !v->distrust && !v->store_broken && !v->recovering && !v->resync;
+	       !v->distrust && !v->store_broken && !v->recovering && !v->resync;
+}
+
+static void departure_synced(void *ctx, int status)
+{
+	struct volume *v = ctx;
+
+	v->departure.is_syncing = false;
+	loss_check(v, status);
 }
 
 /*
@@ -33,12 +42,25 @@ static void sync_after_departure(struct volume *v)
 {
 	const struct config_fs *fs = repl_config(v->repl);
 
-	if (v->synced_epoch == fs->epoch)
+	if (v->departure.epoch == fs->epoch || v->departure.is_syncing)
 		return;
-	if (fs->nr_in_sync < v->nr_in_sync && config_fs_in_sync(fs, v->svc->conf.self))
-		v->is_syncing = errand_work(v, errand_sync_meta, done, v) == 0;
-	v->synced_epoch = fs->epoch;
-	v->nr_in_sync = fs->nr_in_sync;
+	/* Below level 10 the configuration does not list the departed replicas. */
+	if ((fs->nr_departed || fs->nr_in_sync < v->departure.nr_in_sync) &&
+	    config_fs_in_sync(fs, v->svc->conf.self)) {
+		if (fault_hit(FAULT_departure_sync) < 0 ||
+		    errand_work(v, errand_sync_meta, departure_synced, v) < 0)
+			return;
+		v->departure.is_syncing = true;
+	}
+	v->departure.epoch = fs->epoch;
+	v->departure.nr_in_sync = fs->nr_in_sync;
+}
+
+bool background_sync_is_owed(const struct volume *v)
+{
+	const struct config_fs *fs = repl_config(v->repl);
+
+	return fs->nr_departed && (v->departure.epoch != fs->epoch || v->departure.is_syncing);
 }
 
 void background_sync_tick(struct volume *v)
@@ -49,7 +71,7 @@ void background_sync_tick(struct volume *v)
 
 	if (may_sync(v))
 		sync_after_departure(v);
-	if (!may_sync(v) || (!dirty_enable(d) && now < v->sync_due_ms))
+	if (!may_sync(v) || v->is_syncing || (!dirty_enable(d) && now < v->sync_due_ms))
 		return;
 	v->sync_due_ms = now + d->period_ms;
 	r = dirty_next_period(d);

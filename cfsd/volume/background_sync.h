@@ -13,5 +13,7 @@ enum { MARKS_LEVEL = 9 };
 
 /* The slow tick of an idle filesystem is often enough. */
 void background_sync_tick(struct volume *v);
+/* A replica has left, and this one has not synced its metadata since. */
+bool background_sync_is_owed(const struct volume *v);
 
 #endif

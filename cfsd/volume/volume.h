@@ -239,8 +239,11 @@ struct volume {
 	bool freeing;	     /* one of them frees data of removed inodes, or merges the metadata */
 	bool is_syncing;     /* one of them, for background_sync.h */
 	uint64_t sync_due_ms;
-	uint64_t synced_epoch; /* the last that it has looked at */
-	size_t nr_in_sync;     /* in that epoch */
+	struct {
+		uint64_t epoch;	   /* the last that it has looked at */
+		size_t nr_in_sync; /* in that epoch */
+		bool is_syncing;   /* a worker does, because a replica has left */
+	} departure;
 	uint64_t freed_ms;   /* when that began last */
 	uint64_t wanted_ms;  /* when a copy could not begin for one of them; 0: none waits */
 	uint64_t looked_ms;  /* at this node's disk, */

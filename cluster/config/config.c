@@ -362,14 +362,18 @@ static void put_fs(struct wire_writer *w, const struct config_fs *fs)
 	put_ids(w, fs->in_sync, fs->nr_in_sync);
 }
 
-enum { FS_ACK_COPIES = 1, FS_IS_DATA = 2, FS_HAS_SPREAD_AFTER = 4, FS_SPREAD_SHIFT = 3 };
+enum { FS_ACK_COPIES = 1, FS_IS_DATA = 2, FS_HAS_SPREAD_AFTER = 4, FS_SPREAD_SHIFT = 3, FS_SPREAD_MASK = 3,
+       FS_HAS_DEPARTED = 32, FS_STALE_HAS_SYNCED = 64, FS_FLAGS_END = 128 };
 
 static void put_fs_flags(struct wire_writer *w, const struct config_fs *fs)
 {
 	put_u8(w, (uint8_t)((fs->ack_copies ? FS_ACK_COPIES : 0) | (fs->is_data ? FS_IS_DATA : 0) |
-			    (fs->spread_after_s ? FS_HAS_SPREAD_AFTER : 0) | fs->spread << FS_SPREAD_SHIFT));
+			    (fs->spread_after_s ? FS_HAS_SPREAD_AFTER : 0) | fs->spread << FS_SPREAD_SHIFT |
+			    (fs->nr_departed ? FS_HAS_DEPARTED : 0) | (fs->stale_has_synced ? FS_STALE_HAS_SYNCED : 0)));
 	if (fs->spread_after_s)
 		put_u32(w, fs->spread_after_s);
+	if (fs->nr_departed)
+		put_ids(w, fs->departed, fs->nr_departed);
 }
 
 enum { TOKEN_USED = 1, TOKEN_HAS_USES = 2 };
@@ -452,7 +456,8 @@ static void put_optional_parts(struct wire_writer *w, const struct config *c)
  * filesystems. From 7 on it is the cluster's level, and all versions must give the same bytes at one level (voices.h compares
  * their hashes). 8: the addresses of jobs, the services and the settings of balancing follow, up to the last that is in use.
  * 9: so do the declared jobs, and a node's other addresses and rack follow its flags.
- * The bytes of ack_copies and auto_balance have more flags, for spreading.
+ * The bytes of ack_copies and auto_balance have more flags, for spreading. 10: the former also has flags for
+ * the departed replicas, whose list follows it.
  */
 int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 {
@@ -650,14 +655,18 @@ static int get_fs_flags(struct wire_reader *r, unsigned level, struct config_fs 
 {
 	uint8_t flags;
 
-	if (wire_get_u8(r, &flags) < 0 || flags >> FS_SPREAD_SHIFT > SPREAD_AUTO || (level < CONFIG_SPREAD_LEVEL && flags > FS_ACK_COPIES))
+	if (wire_get_u8(r, &flags) < 0 || flags >= (level < CONFIG_DEPARTED_LEVEL ? FS_HAS_DEPARTED : FS_FLAGS_END) ||
+	    (level < CONFIG_SPREAD_LEVEL && flags > FS_ACK_COPIES))
 		return -EBADMSG;
 	fs->ack_copies = flags & FS_ACK_COPIES;
 	fs->is_data = flags & FS_IS_DATA;
-	fs->spread = flags >> FS_SPREAD_SHIFT;
+	fs->spread = flags >> FS_SPREAD_SHIFT & FS_SPREAD_MASK;
+	fs->stale_has_synced = flags & FS_STALE_HAS_SYNCED;
 	if (flags & FS_HAS_SPREAD_AFTER && (wire_get_u32(r, &fs->spread_after_s) < 0 || !fs->spread_after_s))
 		return -EBADMSG;
-	return 0;
+	if (flags & FS_HAS_DEPARTED && (get_ids(r, fs->departed, &fs->nr_departed) < 0 || !fs->nr_departed))
+		return -EBADMSG;
+	return fs->spread > SPREAD_AUTO ? -EBADMSG : 0;
 }
 
 static int get_since_6(struct wire_reader *r, struct config *c)

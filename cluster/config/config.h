@@ -30,6 +30,13 @@
 #define CONFIG_MULTI_TOKENS_MAX 16 /* valid tokens for several machines */
 #define CONFIG_TOKEN_USES_LEVEL 8u
 #define CONFIG_OTHER_HOSTS_LEVEL 9u
+#define CONFIG_DEPARTED_LEVEL 10u
+
+/* The field `force` of the command fs_change, unless it is 0. */
+enum fs_force {
+	FS_FORCE_ANY = 1,
+	FS_FORCE_OVER_SURVIVORS = 2, /* The in-sync replicas seem to have lost only power. */
+};
 #define CONFIG_SHARED_MAX 64 /* Each takes a process on every node. */
 #define CONFIG_NAME_MAX 64
 #define CONFIG_ADDRESS_MAX 64
@@ -104,6 +111,10 @@ struct config_fs {
 	size_t nr_leaving;
 	uint64_t rate;	      /* bytes in a second at which a copy is made; 0: by default; CONFIG_RATE_ANY */
 	uint64_t stale_epoch; /* At this one a copy that was not in sync was named as server; 0: never. */
+	/* docs/design/server.md#power-loss */
+	uint32_t departed[CONFIG_MEMBERS_MAX]; /* They have left in_sync, and the rest has not synced since; sorted. */
+	size_t nr_departed;
+	bool stale_has_synced; /* The replica of stale_epoch has everything that was synced. */
 	/* docs/design/spreading.md */
 	bool is_data;		 /* It is a data volume: it has objects of all filesystems with as many copies, and no junction. */
 	uint8_t spread;		 /* enum spread_mode */

@@ -266,6 +266,22 @@ int apply_volume_retire(struct config *c, const struct cmd_volume_retire *cmd)
 
 /* ---- who serves ---- */
 
+static bool has_departed(const struct config_fs *fs, uint32_t node)
+{
+	for (size_t i = 0; i < fs->nr_departed; i++)
+		if (fs->departed[i] == node)
+			return true;
+	return false;
+}
+
+static void note_departed(struct config_fs *new, const struct config_fs *old)
+{
+	new->nr_departed = 0;
+	for (const uint32_t *id = old->members; id < old->members + old->nr_members; id++)
+		if (!config_fs_in_sync(new, *id) && (config_fs_in_sync(old, *id) || has_departed(old, *id)))
+			new->departed[new->nr_departed++] = *id;
+}
+
 int apply_fs_change(struct config *c, const struct cmd_fs_change *cmd)
 {
 	struct config_fs *fs, new;
@@ -288,9 +304,27 @@ int apply_fs_change(struct config *c, const struct cmd_fs_change *cmd)
 	if (new.want == new.server)
 		new.want = 0;
 	new.epoch++;
-	if (cmd->server != fs->server && !config_fs_in_sync(fs, cmd->server))
+	if (c->level >= CONFIG_DEPARTED_LEVEL)
+		note_departed(&new, fs);
+	if (cmd->server != fs->server && !config_fs_in_sync(fs, cmd->server)) {
 		new.stale_epoch = new.epoch;
+		new.stale_has_synced = cmd->force == FS_FORCE_OVER_SURVIVORS && has_departed(fs, cmd->server);
+		/* Whoever takes over before the loss is recorded must record it too. */
+		if (!new.stale_has_synced)
+			new.nr_departed = 0;
+	}
 	*fs = new;
+	return 0;
+}
+
+int apply_fs_forget_departed(struct config *c, const struct cmd_fs_forget_departed *cmd)
+{
+	struct config_fs *fs;
+	int r = c->level < CONFIG_DEPARTED_LEVEL ? -EOPNOTSUPP : fs_at_epoch(c, cmd->fs, cmd->expected, &fs);
+
+	if (r < 0)
+		return r;
+	fs->nr_departed = 0;
 	return 0;
 }
 

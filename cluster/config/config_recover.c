@@ -41,7 +41,8 @@ static void place_on(struct config_fs *fs, uint32_t node)
 {
 	fs->server = fs->members[0] = fs->in_sync[0] = node;
 	fs->nr_members = fs->nr_in_sync = 1;
-	fs->nr_leaving = 0;
+	fs->nr_leaving = fs->nr_departed = 0;
+	fs->stale_has_synced = false;
 	fs->want = 0;
 	fs->chosen = false;
 	fs->epoch += CONFIG_RECOVER_EPOCHS;

@@ -84,6 +84,7 @@ struct lease_position {
 	bool checking;		      /* it is reading its metadata, and may turn out to be broken */
 	bool given_up;		      /* its disk has failed, and an administrator accepts the loss */
 	bool repaired;		      /* it may lack any change before its position */
+	bool owes_sync;		      /* a replica has left, and this one has not synced its metadata since */
 };
 
 /* Every whole copy that is in sync at EPOCH has come at least to POS. */
@@ -143,6 +144,7 @@ struct lease_leader {
 		uint64_t members_ms;  /* when a change of members was proposed, */
 		size_t nr_members;    /* which were so many */
 		uint64_t granted_ms;  /* when a lease was granted last */
+		uint64_t forget_epoch, forget_ms; /* of the last proposal of fs_forget_departed */
 		struct wire_logpos floor;
 		uint64_t lost_epoch;  /* a node knows it, and the log never reached it; 0: none */
 	} *taking; /* common/by_id.h */

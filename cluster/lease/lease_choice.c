@@ -415,7 +415,33 @@ static uint32_t pick_stale(const struct lease_view *v)
 	return best.node;
 }
 
+/* Each in-sync replica that has returned shows no other fault than a power loss. */
+static bool have_lost_only_power(const struct lease_view *v)
+{
+	size_t nr = 0;
+
+	for (size_t i = 0; i < v->fs->nr_in_sync; i++) {
+		const struct lease_position *pos = says(v, v->fs->in_sync[i]);
+
+		if (pos && (pos->copy != LEASE_COPY_SURVIVED || pos->restored || pos->given_up))
+			return false;
+		nr += !!pos;
+	}
+	return 2 * nr > v->fs->nr_in_sync;
+}
+
 /* ---- the decisions ---- */
+
+bool lease_have_all_synced(const struct lease_view *v)
+{
+	for (size_t i = 0; i < v->fs->nr_in_sync; i++) {
+		const struct lease_position *pos = says(v, v->fs->in_sync[i]);
+
+		if (!is_whole(pos) || pos->at != v->fs->epoch || pos->owes_sync)
+			return false;
+	}
+	return true;
+}
 
 bool lease_may_serve(const struct lease_view *v)
 {
@@ -452,7 +478,10 @@ bool lease_choose(const struct lease_view *v, struct cmd_fs_change *ret_cmd)
 		cmd.server = pick_survivor(v);
 		if (!cmd.server)
 			cmd.server = pick_stale(v);
-		cmd.force = cmd.server && !config_fs_in_sync(fs, cmd.server);
+		if (cmd.server && !config_fs_in_sync(fs, cmd.server))
+			cmd.force = fs->nr_departed && have_lost_only_power(v) ?
+					    FS_FORCE_OVER_SURVIVORS :
+					    FS_FORCE_ANY;
 		cmd.in_sync = (struct wire_u32s){ .n = 1, .v = { cmd.server } };
 	}
 	/* A server that is the only one in sync recovers by itself while it has a lease. */

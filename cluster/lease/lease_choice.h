@@ -27,5 +27,7 @@ bool lease_is_below_floor(const struct lease_view *v, uint32_t node);
 bool lease_may_serve(const struct lease_view *v);
 /* True: another server or in-sync set is to be proposed. */
 bool lease_choose(const struct lease_view *v, struct cmd_fs_change *ret_cmd);
+/* Has every in-sync replica synced since the last one left? */
+bool lease_have_all_synced(const struct lease_view *v);
 
 #endif

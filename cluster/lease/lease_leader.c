@@ -265,6 +265,19 @@ static void take_over(struct lease_leader *l, const struct config *c, const stru
 		t->epoch = fs->epoch;
 }
 
+static void forget_departed(struct lease_leader *l, const struct config *c, const struct config_fs *fs, uint64_t now, struct lease_actions *out)
+{
+	struct lease_taking *t = fs->nr_departed ? taking_get(l, fs->id) : NULL;
+
+	if (!t || (t->forget_epoch == fs->epoch && now < t->forget_ms + RETRY_MS) ||
+	    !lease_have_all_synced(&(struct lease_view){ l, c, fs, now }))
+		return;
+	if (propose(out, CMD_fs_forget_departed, &(struct cmd_fs_forget_departed){ fs->id, fs->epoch })) {
+		t->forget_epoch = fs->epoch;
+		t->forget_ms = now;
+	}
+}
+
 static void evict_jobs(struct lease_leader *l, const struct config_node *n, uint64_t now, struct lease_actions *out)
 {
 	const struct cmd_jobs_evict cmd = { n->id, config_job_epoch(n) };
@@ -632,6 +645,8 @@ static void tick(struct lease_leader *l, const struct lease_event *ev, const str
 		take_over(l, c, &c->fs[i], ev->now_ms, out);
 	for (size_t i = 0; c->last_job_id && i < c->nr_nodes; i++)
 		evict_jobs(l, &c->nodes[i], ev->now_ms, out);
+	for (size_t i = 0; i < c->nr_fs; i++)
+		forget_departed(l, c, &c->fs[i], ev->now_ms, out);
 	for (size_t i = 0; known && i < c->nr_fs && out->nr_proposals < LEASE_PROPOSALS_MAX; i++)
 		keep_members(l, &p, &c->fs[i], ev->now_ms, out);
 	for (size_t i = 0; i < c->nr_nodes; i++) {

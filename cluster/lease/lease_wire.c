@@ -123,7 +123,8 @@ int lease_unpack_floors(const struct wire_blob *b, struct lease_floor **ret, siz
 }
 
 /* Wire format. Other bits are ignored, so that later versions can add some. */
-enum { HISTORY_UNCONFIRMED = 1, HISTORY_RESTORED = 2, HISTORY_WAS_IN_SYNC = 4, HISTORY_DAMAGED = 8, HISTORY_CHECKING = 16, HISTORY_GIVEN_UP = 32, HISTORY_REPAIRED = 64 };
+enum { HISTORY_UNCONFIRMED = 1, HISTORY_RESTORED = 2, HISTORY_WAS_IN_SYNC = 4, HISTORY_DAMAGED = 8, HISTORY_CHECKING = 16, HISTORY_GIVEN_UP = 32, HISTORY_REPAIRED = 64,
+       HISTORY_OWES_SYNC = 128 };
 
 struct wire_blob lease_pack_histories(const struct lease_position *pos, size_t nr, uint8_t *buf)
 {
@@ -138,7 +139,8 @@ struct wire_blob lease_pack_histories(const struct lease_position *pos, size_t n
 				  (pos[i].damaged ? HISTORY_DAMAGED : 0) |
 				  (pos[i].checking ? HISTORY_CHECKING : 0) |
 				  (pos[i].given_up ? HISTORY_GIVEN_UP : 0) |
-				  (pos[i].repaired ? HISTORY_REPAIRED : 0));
+				  (pos[i].repaired ? HISTORY_REPAIRED : 0) |
+				  (pos[i].owes_sync ? HISTORY_OWES_SYNC : 0));
 	}
 	return (struct wire_blob){ buf, (uint32_t)(nr * LEASE_HISTORY_LEN) };
 }
@@ -158,6 +160,7 @@ int lease_unpack_histories(const struct wire_blob *b, struct lease_position *pos
 		pos[i].checking = p[16] & HISTORY_CHECKING;
 		pos[i].given_up = p[16] & HISTORY_GIVEN_UP;
 		pos[i].repaired = p[16] & HISTORY_REPAIRED;
+		pos[i].owes_sync = p[16] & HISTORY_OWES_SYNC;
 	}
 	return 0;
 }

@@ -323,6 +323,38 @@ Test(config, a_stale_member_is_promoted_by_force_only)
 	cr_assert_eq(c->fs[0].server, 3);
 }
 
+static void takes_over(uint32_t node, uint8_t force, bool forgets, bool has_synced)
+{
+	_cleanup_config_ struct config *c = make(3);
+	const struct config *decoded = NULL;
+	struct wire_u32s one_two = { 2, { 1, 2 } }, one = { 1, { 1 } }, stale = { 1, { node } };
+	size_t len;
+	void *buf;
+
+	c->level = CONFIG_DEPARTED_LEVEL;
+	cr_assert_eq(APPLY(c, fs_change, 1, 2, 1, one_two, 0), 0);
+	cr_assert_eq(APPLY(c, fs_forget_departed, 1, 2), -EAGAIN);
+	if (forgets)
+		cr_assert_eq(APPLY(c, fs_forget_departed, 1, 3), 0);
+	cr_assert_eq(APPLY(c, fs_change, 1, 3, 1, one, 0), 0);
+	cr_assert_eq(APPLY(c, fs_change, 1, 4, node, stale, force), 0);
+	cr_assert_eq(config_encode(c, &buf, &len), 0);
+	cr_assert_eq(config_decode(buf, len, &decoded), 0);
+	cr_assert_eq(decoded->fs[0].stale_epoch, 5);
+	cr_assert_eq(decoded->fs[0].stale_has_synced, has_synced);
+	cr_assert_eq(decoded->fs[0].nr_departed, !has_synced ? 0 : forgets ? 1 : 2);
+	config_unref(decoded);
+	free(buf);
+}
+
+Test(config, a_stale_member_has_all_synced_data_only_if_it_has_just_left)
+{
+	takes_over(3, FS_FORCE_OVER_SURVIVORS, false, true);
+	takes_over(3, FS_FORCE_OVER_SURVIVORS, true, false);
+	takes_over(2, FS_FORCE_OVER_SURVIVORS, true, true);
+	takes_over(2, FS_FORCE_ANY, false, false);
+}
+
 Test(config, members_keep_the_in_sync_ones_and_the_epoch)
 {
 	_cleanup_config_ struct config *c = make(3);

@@ -22,7 +22,7 @@ static struct node {
 	uint64_t floor_lsn; /* it was told then */
 } nodes[NODES + 1];
 static struct cmd_fs_change change; /* the first that was proposed; it is not applied */
-static unsigned nr_no_ops;
+static unsigned nr_no_ops, nr_forgets;
 
 static void end(void)
 {
@@ -92,6 +92,7 @@ static void beat(uint32_t id)
 static void note_proposal(const struct wire_writer *w)
 {
 	nr_no_ops += !config_cmd_decode(w->buf, w->len, CMD_catch_up, &(struct cmd_catch_up){ 0 });
+	nr_forgets += config_cmd_type(w->buf, w->len) == CMD_fs_forget_departed;
 	if (!change.server && config_cmd_decode(w->buf, w->len, CMD_fs_change, &change) < 0)
 		change.server = 0;
 }
@@ -300,6 +301,48 @@ Test(lease_choice, a_survivor_loses_to_a_stale_survivor_only_if_that_was_in_sync
 	nobody_serves(TIME_LEASE_MS);
 	run(TIME_MARGIN_MS + 50);
 	cr_assert_eq(change.server, 2);
+}
+
+static void node3_has_just_left(void)
+{
+	begin("12");
+	c->fs[0].departed[c->fs[0].nr_departed++] = 3;
+}
+
+Test(lease_choice, a_departure_is_forgotten_when_all_others_have_synced)
+{
+	node3_has_just_left();
+	starts(1, LEASE_COPY_WHOLE, 100, 99)->at = EPOCH - 1;
+	starts(2, LEASE_COPY_WHOLE, 100, 99);
+	run(200);
+	nodes[1].pos.at = EPOCH;
+	nodes[2].pos.owes_sync = true;
+	run(200);
+	cr_assert_eq(nr_forgets, 0);
+	nodes[2].pos.owes_sync = false;
+	run(200);
+	cr_assert_eq(nr_forgets, 1);
+}
+
+static uint8_t force_over(bool is_restored)
+{
+	node3_has_just_left();
+	starts(1, LEASE_COPY_SURVIVED, 100, 99);
+	starts(2, LEASE_COPY_SURVIVED, 100, 99)->restored = is_restored;
+	starts(3, LEASE_COPY_WHOLE, 150, 149);
+	run(100);
+	cr_assert_eq(change.server, 3);
+	return change.force;
+}
+
+Test(lease_choice, a_departed_copy_replaces_survivors_without_a_loss)
+{
+	cr_assert_eq(force_over(false), FS_FORCE_OVER_SURVIVORS);
+}
+
+Test(lease_choice, a_departed_copy_replaces_a_restored_one_with_a_loss)
+{
+	cr_assert_eq(force_over(true), FS_FORCE_ANY);
 }
 
 /* In older versions a repaired copy reports no position, only what it knows to be committed. */

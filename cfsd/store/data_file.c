@@ -82,6 +82,7 @@ struct data_file {
 	struct open_file *files; /* the least recently used first */
 	/* Files made in each directory since the start, and how many of them its last finished sync covers. */
 	uint32_t made[256], made_durable[256];
+	uint32_t dirs_made, dirs_durable; /* the same for the directories themselves */
 	uint64_t written;	 /* bytes since the last statvfs */
 	int64_t asked_ms;	 /* when that was */
 	uint64_t total, free;
@@ -107,6 +108,7 @@ static int file_open_fd(struct data_file *d, uint64_t ino, bool create)
 	fd = openat(d->dir, path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (fd < 0 && errno == ENOENT) {
 		path[2] = 0;
+		d->dirs_made++;
 		if (mkdirat(d->dir, path, 0700) < 0 && errno != EEXIST)
 			return -errno;
 		path[2] = '/';
@@ -560,12 +562,14 @@ static int sync_directory(struct data_file *d, uint64_t ino)
 {
 	uint32_t *durable = &d->made_durable[ino & 0xff];
 	char path[PATH_LEN];
-	uint32_t made;
-	bool needed;
+	uint32_t made, dirs_made;
+	bool needed, has_new_dirs;
 
 	pthread_mutex_lock(&d->lock);
 	made = d->made[ino & 0xff];
 	needed = made != *durable;
+	dirs_made = d->dirs_made;
+	has_new_dirs = dirs_made != d->dirs_durable;
 	pthread_mutex_unlock(&d->lock);
 	if (!needed)
 		return 0;
@@ -573,11 +577,13 @@ static int sync_directory(struct data_file *d, uint64_t ino)
 	path[2] = 0;
 	_cleanup_close_ int fd = openat(d->dir, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
-	if (fd < 0 || fsync(fd) < 0 || fsync(d->dir) < 0)
+	if (fd < 0 || fsync(fd) < 0 || (has_new_dirs && fsync(d->dir) < 0))
 		return -errno;
 	LOCK_SCOPE(&d->lock);
 	if ((int32_t)(made - *durable) > 0)
 		*durable = made;
+	if ((int32_t)(dirs_made - d->dirs_durable) > 0)
+		d->dirs_durable = dirs_made;
 	return 0;
 }
 
@@ -773,6 +779,7 @@ int data_file_open(const char *dir, struct data **ret_d)
 		return -ENOMEM;
 	/* A killed process may have made files in any directory. */
 	memset(d->made, 1, sizeof(d->made));
+	d->dirs_made = 1;
 	d->data.ops = &ops;
 	d->dir = TAKE_FD(fd);
 	pthread_mutex_init(&d->lock, NULL);

@@ -156,8 +156,10 @@ static int peer_dial(struct peer *p)
 {
 	static const struct rpc_conn_events events = { peer_up, peer_down };
 	const struct peers_conf *conf = &p->owner->conf;
-	int r = rpc_connect(conf->rpc, p->node.host, (uint16_t)(p->node.port + conf->port_offset), conf->connect_ms, &events, p,
-			    &p->conn);
+	const uint16_t port = (uint16_t)(p->node.port + conf->port_offset);
+	int r = p->node.id && p->node.id == conf->local_node ?
+			rpc_connect_local(conf->rpc, RPC_LOCAL_DIR, p->node.host, port, conf->connect_ms, &events, p, &p->conn) :
+			rpc_connect(conf->rpc, p->node.host, port, conf->connect_ms, &events, p, &p->conn);
 
 	p->was_up = false;
 	p->owner->nr_dialling += !r;

@@ -27,6 +27,7 @@ struct peers_conf {
 	bool (*is_needed)(void *ctx, uint32_t node);
 	uint32_t idle_ms; /* 0: PEERS_IDLE_MS */
 	bool is_patient; /* connect_ms holds only for a silent machine: rpc_conn_be_patient() */
+	uint32_t local_node; /* It is reached by rpc_connect_local(); 0: none is. */
 };
 
 /* STATUS 0 and a connection that is up, to be used at once and not kept; or a negative errno and NULL. */

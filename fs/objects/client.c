@@ -433,7 +433,8 @@ int object_client_new(const struct object_client_conf *conf, struct object_clien
 	const struct peers_conf peers = { .rpc = conf->rpc,
 					  .port_offset = conf->port_offset,
 					  .connect_ms = TIME_BULK_SILENT_MS,
-					  .is_patient = true };
+					  .is_patient = true,
+					  .local_node = conf->is_mount ? conf->self : 0 };
 	struct object_client *cl = calloc(1, sizeof(*cl));
 	int r = cl ? peers_new(&peers, &cl->peers) : -ENOMEM;
 

@@ -17,6 +17,7 @@ struct object_client_conf {
 	const struct tier_ops *tiers; /* may be NULL */
 	const struct config *(*config)(void *ctx); /* the current one */
 	void *ctx;
+	bool is_mount; /* It reaches its own node's cfsd through the Unix socket. */
 };
 
 int object_client_new(const struct object_client_conf *conf, struct object_client **ret_client);

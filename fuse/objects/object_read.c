@@ -242,9 +242,12 @@ static const struct config *config_of(void *mount)
 
 int object_reads_start(struct mount *m)
 {
-	const struct object_client_conf conf = { m->rpc,     m->conf.self->node_id,
-						 PORT_FILES, NULL,
-						 config_of,  m };
+	const struct object_client_conf conf = { .rpc = m->rpc,
+						 .self = m->conf.self->node_id,
+						 .port_offset = PORT_FILES,
+						 .config = config_of,
+						 .ctx = m,
+						 .is_mount = true };
 	int r;
 
 	m->object_reads = calloc(1, sizeof(*m->object_reads));

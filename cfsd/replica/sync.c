@@ -61,12 +61,13 @@ static void log_prepared(void *ctx, int status)
 	loss_check(ctx, status);
 }
 
-/* A replica gets its log with the first fsync of a file, which does not wait for it. */
+/* A replica gets its log with the first fsync of a file, which does not wait for it. Objects are too large for one. */
 static void want_intent_log(struct volume *v, uint64_t ino)
 {
 	unsigned level = v->svc->config->level;
 
-	if (ino && level >= INTENT_LOG_LEVEL && intent_log_begin(store_intent_log(v->store), level >= INTENT_SECTORS_LEVEL))
+	if (ino && level >= INTENT_LOG_LEVEL && !repl_config(v->repl)->is_data &&
+	    intent_log_begin(store_intent_log(v->store), level >= INTENT_SECTORS_LEVEL))
 		errand_work(v, prepare_log, log_prepared, v);
 }
 

@@ -10,9 +10,12 @@
 #include "cfsd/store/intent_log.h"
 #include "cfsd/volume/errand.h"
 #include "common/cleanup.h"
+#include "fs/inode/inode.h"
+#include "fs/objects/object.h"
 
 struct waiter {
 	struct intent_wish wish;
+	bool is_object;
 	void (*done)(void *ctx, int status);
 	void *ctx;
 	struct waiter *prev, *next;
@@ -26,9 +29,16 @@ struct disk_syncs {
 	struct waiter *waiters;
 };
 
+/* A synced object leaves the page cache, so that the next one reuses its pages. */
 static int sync_in_worker(struct store *s, void *ctx)
 {
-	return store_sync(s, ((const struct waiter *)ctx)->wish.ino);
+	const struct waiter *w = ctx;
+	struct data *d = store_data(s);
+	int r = store_sync(s, w->wish.ino);
+
+	if (!r && w->is_object && d->ops->uncache)
+		d->ops->uncache(d, w->wish.ino, 0, OBJECT_SIZE_MAX);
+	return r;
 }
 
 static void finish(void *ctx, int status)
@@ -99,7 +109,8 @@ int disk_sync_start(struct volume *v, uint64_t ino, void (*done)(void *ctx, int 
 
 	if (!w)
 		return -ENOMEM;
-	*w = (struct waiter){ intent_log_wish(log, ino), done, ctx };
+	*w = (struct waiter){ intent_log_wish(log, ino),
+			      repl_config(v->repl)->is_data && ino > INODE_ROOT, done, ctx };
 	if (uses_log && !v->disk_syncs)
 		v->disk_syncs = disk_syncs_new(v);
 	if (!uses_log || !v->disk_syncs) {

@@ -20,17 +20,22 @@ enum {
 	PAUSE_FACTOR = 5, /* times as long as the last compaction */
 };
 
-/* Records stay for one or two periods. A member that is away needs all of them. */
+/*
+ * Records stay for one or two periods. A member that is away needs all of them. Those of a data
+ * volume go once they are committed, so that the next objects reuse their memory.
+ */
 static void expire_records(struct volume *v, uint64_t now)
 {
 	const struct config_fs *fs = repl_config(v->repl);
+	const bool are_all_in_sync = fs && fs->nr_in_sync == fs->nr_members;
 	const uint64_t lsn = repl_log_last(v->log).lsn;
 	struct volume_tidying *t = &v->tidying;
 
+	if (are_all_in_sync && fs->is_data)
+		repl_log_expire(v->log, repl_committed(v->repl), KEPT_BYTES);
 	if (now < t->marked_ms + RECORD_MS)
 		return;
-	if (fs && fs->nr_in_sync == fs->nr_members &&
-	    repl_log_expire(v->log, t->marked_lsn, KEPT_BYTES))
+	if (are_all_in_sync && repl_log_expire(v->log, t->marked_lsn, KEPT_BYTES))
 		heap_note_freed();
 	t->marked_ms = now;
 	t->marked_lsn = lsn;

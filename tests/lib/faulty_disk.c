@@ -13,8 +13,10 @@
  *   flip OFFSET        the lowest bit of that byte changes
  *   fail read|write|flush    these get EIO from here on
  *   mend               they work again
+ *   pace RATE FLUSH SEEK     it moves RATE bytes a second. A flush takes FLUSH microseconds, and a read that does not
+ *                      follow the last one SEEK.
  *
- * One thread; nothing in it waits for anything but IMAGE.
+ * One thread; nothing in it waits for anything but IMAGE and the pace.
  */
 #define FUSE_USE_VERSION 314
 #include <err.h>
@@ -32,6 +34,7 @@
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 #include <uthash.h>
 
@@ -48,6 +51,8 @@ struct disk {
 	uint64_t size;
 	struct page *cache; /* written, not flushed */
 	bool off, fail_read, fail_write, fail_flush;
+	uint64_t rate, flush_us, seek_us; /* rate 0: it has no pace */
+	uint64_t read_end, busy_until_us;
 };
 
 static struct disk *self(void)
@@ -70,6 +75,24 @@ static bool is_kept(uint64_t seed, uint64_t what)
 	static const unsigned int percent[] = { 0, 10, 50, 90, 100 };
 
 	return mix(mix(seed) ^ what) % 100 < percent[seed % 5];
+}
+
+/* A short idle time counts as work, or the way to the next request would lower the rate. */
+static void take_time(struct disk *d, uint64_t bytes, uint64_t extra_us)
+{
+	enum { SLACK_US = 2000, US_PER_S = 1000000 };
+	struct timespec t;
+	uint64_t now;
+
+	if (!d->rate)
+		return;
+	clock_gettime(CLOCK_MONOTONIC, &t);
+	now = (uint64_t)t.tv_sec * US_PER_S + (uint64_t)t.tv_nsec / 1000;
+	if (extra_us ? d->busy_until_us < now : d->busy_until_us + SLACK_US < now)
+		d->busy_until_us = now;
+	d->busy_until_us += bytes * US_PER_S / d->rate + extra_us;
+	t = (struct timespec){ (time_t)(d->busy_until_us / US_PER_S), (long)(d->busy_until_us % US_PER_S * 1000) };
+	clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &t, NULL);
 }
 
 /* ---- the medium and the cache ---- */
@@ -131,6 +154,7 @@ static int flush(struct disk *d)
 		if (image_write(d, p->nr, p->bytes) < 0)
 			return -EIO;
 	cache_drop(d);
+	take_time(d, 0, d->flush_us);
 	return 0;
 }
 
@@ -171,6 +195,8 @@ static int control(struct disk *d, const char *line)
 		return lose(d, n);
 	if (sscanf(line, "flip %" SCNu64, &n) == 1)
 		return flip(d, n);
+	if (sscanf(line, "pace %" SCNu64 " %" SCNu64 " %" SCNu64, &d->rate, &d->flush_us, &d->seek_us) == 3)
+		return 0;
 	if (!strcmp(line, "on") && d->off)
 		cache_drop(d);
 	if (!strcmp(line, "on"))
@@ -280,6 +306,8 @@ static int op_read(const char *path, char *buf, size_t len, off_t off, struct fu
 		memcpy(buf + done, page + at % PAGE, n);
 		done += n;
 	}
+	take_time(d, done, (uint64_t)off == d->read_end ? 0 : d->seek_us);
+	d->read_end = (uint64_t)off + done;
 	return (int)done;
 }
 
@@ -313,6 +341,7 @@ static int op_write(const char *path, const char *buf, size_t len, off_t off, st
 	if (!is_disk(path))
 		return control_write(self(), buf, len);
 	r = cache_write(self(), buf, len, (uint64_t)off);
+	take_time(self(), len, 0);
 	return r < 0 ? r : (int)len;
 }
 

@@ -3,6 +3,7 @@
 import os
 import pathlib
 import subprocess
+import uuid
 
 from harness import NODES, Lab
 
@@ -115,6 +116,9 @@ class Cfs(Column):
 class MooseFs(Column):
     """Its defaults, with a master on SERVER and a chunk server on each node."""
 
+    PACKAGES = "moosefs"
+    syncs, port = False, 9419  # It takes four ports from this one on.
+
     def __init__(self, name, lab, work, files):
         super().__init__(name, lab, work, "MooseFS")
         self.files = files
@@ -131,13 +135,15 @@ class MooseFs(Column):
         home.mkdir()
         (home / "metadata.mfs").write_bytes((self.files / "var/lib/mfs/metadata.mfs.empty").read_bytes())
         (home / "exports").write_text("* / rw,alldirs,admin,maproot=0:0\n")
-        self.start_server("mfsmaster", SERVER, {"EXPORTS_FILENAME": home / "exports"})
+        self.start_server("mfsmaster", SERVER, {"EXPORTS_FILENAME": home / "exports", "MATOML_LISTEN_PORT": self.port,
+                                                "MATOCS_LISTEN_PORT": self.port + 1, "MATOCL_LISTEN_PORT": self.port + 2})
         for node in self.servers:
             chunks = self.disk / f"chunks-{node}"
             chunks.mkdir()
             chunks.with_suffix(".cfg").write_text(f"{chunks}\n")
             self.start_server("mfschunkserver", node,
-                              {"MASTER_HOST": SERVER_ADDRESS, "HDD_CONF_FILENAME": chunks.with_suffix(".cfg")})
+                              {"MASTER_HOST": SERVER_ADDRESS, "MASTER_PORT": self.port + 1, "CSSERV_LISTEN_PORT": self.port + 3,
+                               "HDD_CONF_FILENAME": chunks.with_suffix(".cfg"), "HDD_FSYNC_BEFORE_CLOSE": int(self.syncs)})
 
     def start(self):
         super().start()
@@ -145,11 +151,65 @@ class MooseFs(Column):
         self.sh(f"{tools}/mfscreatesclass -M {self.root} -K '{COPIES}*' bench; {tools}/mfssetsclass bench {self.root}")
         self.until(f"rm -f {probe}; echo x >{probe} && [ $({tools}/mfsfileinfo {probe} | grep -c VALID) = {COPIES} ]")
         version = self.sh(f"{self.files}/usr/sbin/mfsmaster -v").split()[1]
-        self.about = f"MooseFS {version}, {COPIES} copies of contents, which fsync does not flush, and one of metadata"
+        flushed = "with HDD_FSYNC_BEFORE_CLOSE" if self.syncs else "which fsync does not flush"
+        self.about = f"MooseFS {version}, {COPIES} copies of contents, {flushed}, and one of metadata"
 
     def mount(self, node):
         self.daemon(f"LD_LIBRARY_PATH=$(echo {self.files}/usr/lib/*-linux-*) "
-                    f"{self.files}/usr/bin/mfsmount -H {SERVER_ADDRESS} {self.root}", node)
+                    f"{self.files}/usr/bin/mfsmount -H {SERVER_ADDRESS} -P {self.port + 2} {self.root}", node)
+
+
+class SyncedMooseFs(MooseFs):
+    syncs, port = True, 9519
+
+
+class CephFs(Column):
+    """Its defaults, through ceph-fuse: a monitor and a metadata server on SERVER, and BlueStore in a file on each node."""
+
+    FSID = "8b3e0c52-7a4f-4d6e-9c11-5f2a6d0e4b37"
+
+    def __init__(self, name: str, lab: Lab, work: pathlib.Path, files: pathlib.Path) -> None:
+        super().__init__(name, lab, work, "CephFS")
+        self.files = files
+        self.libraries = next(files.glob("usr/lib/*-linux-*"))
+
+    def command(self, words: str) -> str:
+        return (f"env CEPH_CONF={self.disk}/ceph.conf LD_LIBRARY_PATH={self.libraries}:{self.libraries}/ceph:{self.files}/lib/{self.libraries.name} "
+                f"PYTHONPATH={self.files}/usr/lib/python3/dist-packages PATH={self.files}/usr/bin:/usr/bin:/usr/sbin {words}")
+
+    def ceph(self, words: str) -> str:
+        return self.sh(self.command(f"ceph {words}"), SERVER)
+
+    def configure(self) -> None:
+        settings = {"fsid": self.FSID, "mon_host": SERVER_ADDRESS, "public_network": "10.99.0.0/24",
+                    **{f"auth_{who}_required": "none" for who in ("cluster", "service", "client")},
+                    **{f"{who}_data": f"{self.disk}/$name" for who in ("mon", "osd", "mds")},
+                    "run_dir": "/run", "log_file": "/var/log/ceph-$name.log", "mon_cluster_log_to_file": "false",
+                    "plugin_dir": f"{self.libraries}/ceph", "erasure_code_dir": f"{self.libraries}/ceph/erasure-code",
+                    "osd_class_dir": f"{self.libraries}/rados-classes", "bluestore_block_size": 8 << 30,
+                    "osd_pool_default_size": COPIES}
+        (self.disk / "ceph.conf").write_text("[global]\n" + "".join(f"{key} = {value}\n" for key, value in settings.items()))
+
+    def start_servers(self) -> None:
+        self.configure()
+        self.daemon(self.command(f"monmaptool --create --add a {SERVER_ADDRESS} --fsid {self.FSID} {self.disk}/monmap"), SERVER)
+        for words in f"--mkfs --monmap {self.disk}/monmap", "":
+            self.daemon(self.command(f"ceph-mon -i a {words}"), SERVER)
+        for node in NODES:
+            identity = uuid.uuid4()
+            number = self.ceph(f"osd new {identity}").strip()
+            (self.disk / f"osd.{number}").mkdir()
+            for words in f"--mkfs --osd-uuid {identity}", "":
+                self.daemon(self.command(f"ceph-osd -i {number} {words}"), node)
+        for words in "osd pool create data 32", "osd pool create metadata 8", "fs new bench metadata data":
+            self.ceph(words)
+        (self.disk / "mds.a").mkdir()
+        self.daemon(self.command("ceph-mds -i a"), SERVER)
+        self.until(self.command("ceph mds stat | grep -q up:active"), SERVER)
+        self.about = f"CephFS {self.ceph('--version').split()[2]} through ceph-fuse, {COPIES} copies"
+
+    def mount(self, node: str) -> None:
+        self.daemon(self.command(f"ceph-fuse {self.root}"), node)
 
 
 class GlusterFs(Column):
@@ -214,4 +274,4 @@ class SeaweedFs(Column):
         self.until(f"mountpoint -q {self.root}", node)
 
 
-PEERS = {"moosefs": MooseFs, "glusterfs": GlusterFs, "seaweedfs": SeaweedFs}
+PEERS = {"moosefs": MooseFs, "moosesync": SyncedMooseFs, "cephfs": CephFs, "glusterfs": GlusterFs, "seaweedfs": SeaweedFs}

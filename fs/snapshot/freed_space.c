@@ -2,6 +2,7 @@
 #include "fs/snapshot/freed_space.h"
 
 #include <errno.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "common/bytes.h"
@@ -101,7 +102,7 @@ bool freed_space_is_step_over(const struct freed_space *f)
 
 struct shared_object {
 	struct object_id {
-		uint64_t writer, number;
+		uint8_t bytes[16]; /* of its key, behind the letter */
 	} id;
 	uint64_t referenced, size;
 	uint64_t going; /* the part of `referenced` that would go */
@@ -116,7 +117,7 @@ int shared_objects_add(void *objects, const struct batch_item *item)
 
 	if (item->klen != 1 + sizeof(id) || item->vlen < ITEM_LEN)
 		return -EPROTO;
-	id = (struct object_id){ get_be64(key + 1), get_be64(key + 9) };
+	memcpy(id.bytes, key + 1, sizeof(id.bytes));
 	o = HASH_LOOKUP_OR_ADD(*all, id, id);
 	if (!o)
 		return -ENOMEM;

@@ -298,12 +298,30 @@ static bool may_become_fit(const struct director_leader *d, const struct directo
 	       liveness_of(view->leader, n->id, view->now_ms) == LIVENESS_ALIVE;
 }
 
+/* The leader would hand the address over as soon as such a node is ready. */
+static bool may_another_become_fit(const struct director_leader *d,
+				   const struct director_view *view, const struct config_vip *vip)
+{
+	const struct config *c = view->config;
+
+	for (const struct config_node *n = c->nodes; n < c->nodes + c->nr_nodes; n++)
+		if (n->id != view->leader->self && config_vip_may_direct(c, vip, n->id) &&
+		    may_become_fit(d, view, vip, n))
+			return true;
+	return false;
+}
+
 /* The members of a new address get ready in any order. */
 static bool awaits_preferred(const struct director_leader *d, const struct director_view *view,
 			     const struct director_grant *g, const struct config_vip *vip,
 			     uint32_t chosen)
 {
-	if (vip->epoch != VIP_FIRST_EPOCH || view->now_ms >= g->order.until_ms)
+	if (vip->epoch != VIP_FIRST_EPOCH)
+		return false;
+	if (!vip->directors.n)
+		return chosen == view->leader->self && view->now_ms < g->named_ms + PREFERRED_MS &&
+		       may_another_become_fit(d, view, vip);
+	if (view->now_ms >= g->order.until_ms)
 		return false;
 	for (uint32_t i = 0; i < vip->directors.n && vip->directors.v[i] != chosen; i++) {
 		const struct config_node *n = config_node_by_id(view->config, vip->directors.v[i]);

@@ -241,6 +241,24 @@ Test(director, but_not_for_ever)
 	cr_assert_eq(holder(), 2);
 }
 
+Test(director, a_new_address_does_not_begin_at_the_leader_because_it_was_ready_first)
+{
+	nodes[2].is_mute = nodes[3].is_mute = true;
+	start(spec_at("web", "10.0.0.100", 80));
+	nodes[3].is_mute = false;
+	run(100);
+	cr_assert_eq(holder(), 3);
+	cr_assert_eq(c->vips[0].epoch, VIP_FIRST_EPOCH + 1, "it had another director before");
+}
+
+Test(director, the_leader_takes_a_new_address_if_no_other_node_gets_ready)
+{
+	nodes[2].is_mute = nodes[3].is_mute = true;
+	start(spec_at("web", "10.0.0.100", 80));
+	run(8000);
+	cr_assert_eq(holder(), LEADER);
+}
+
 Test(director, a_new_order_moves_it_and_a_node_that_returns_does_not)
 {
 	start(spec_at("web", "10.0.0.100", 80));

@@ -624,7 +624,8 @@ static void choose_successor(struct lease_leader *l, const struct lease_event *e
 		if (n->use != NODE_DRAINED && !serves_or_directs(c, n->id))
 			idle = n->id;
 	}
-	if (serves_or_directs(c, l->self))
+	/* A new leader would begin to count that node's silence anew, and be too late for a job's standby. */
+	if (serves_or_directs(c, l->self) && !liveness_is_in_doubt(l, ev->now_ms))
 		out->successor = idle;
 }
 

@@ -68,3 +68,12 @@ enum liveness liveness_of(const struct lease_leader *l, uint32_t node, uint64_t 
 		return LIVENESS_ALIVE;
 	return LIVENESS_UNKNOWN;
 }
+
+bool liveness_is_in_doubt(const struct lease_leader *l, uint64_t now)
+{
+	for (const struct lease_peer *p = l->peers; p < l->peers + l->nr_peers; p++)
+		if (p->tree_until_ms && now >= p->seen_ms + TIME_CONTACT_MS &&
+		    liveness_of(l, p->id, now) == LIVENESS_ALIVE)
+			return true;
+	return false;
+}

@@ -20,5 +20,7 @@ void liveness_note(struct lease_peer *p, const struct lease_event *ev);
 /* At the start of each tick. */
 void liveness_update(struct lease_leader *l, const struct config *c, uint64_t now);
 enum liveness liveness_of(const struct lease_leader *l, uint32_t node, uint64_t now);
+/* Has a node of the tree missed its reports, without counting as dead yet? */
+bool liveness_is_in_doubt(const struct lease_leader *l, uint64_t now);
 
 #endif

@@ -83,3 +83,37 @@ Test(liveness, a_node_that_left_by_heartbeat_returns_through_the_tree)
 	cr_assert_eq(after(TIME_TREE_DOWN_MS - 50), LIVENESS_ALIVE);
 	cr_assert_eq(after(50), LIVENESS_DEAD);
 }
+
+/* NODE reports until SILENT_MS from now. Returns how many ms from now the leader passes the lead.
+ */
+static uint64_t time_of_handover(uint64_t silent_ms)
+{
+	static const uint32_t voters[] = { 1, 2, 3 };
+	const uint64_t began = now;
+	struct lease_actions out = { 0 };
+
+	for (; !out.successor && now < began + 60000; now += 50) {
+		for (uint32_t id = 1; id <= 3; id++) {
+			lease_leader_step(&leader,
+					  &(struct lease_event){ LEASE_HEARTBEAT, now, true,
+								 .node = id },
+					  c, &out);
+			lease_actions_release(&out);
+		}
+		if (now < began + silent_ms)
+			step(LEASE_REPORT, false);
+		lease_leader_step(&leader,
+				  &(struct lease_event){ LEASE_TICK, now, true, .voters = voters,
+							 .nr_voters = 3 },
+				  c, &out);
+		lease_actions_release(&out);
+	}
+	return now - began;
+}
+
+Test(liveness, the_leader_keeps_the_lead_until_a_silent_node_is_dead)
+{
+	cr_assert_lt(time_of_handover(60000), 11000);
+	cr_assert_gt(time_of_handover(4000), 4000 + TIME_TREE_DOWN_MS);
+	cr_assert_lt(time_of_handover(0), 11000, "a dead node does not keep it");
+}

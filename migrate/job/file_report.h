@@ -13,6 +13,10 @@ enum {
 	FILE_REPORT_FD = 63,
 	/* The supervisor sends this byte, which is no answer, for a SIGTERM to the job's group. */
 	FILE_REPORT_TERMINATE = 255,
+	/* This byte comes with one of the job's output files. Opening that then has to wait. */
+	FILE_REPORT_OUTPUT = 254,
+	/* This byte answers a REPORT_OUTPUT_OPENED. */
+	FILE_REPORT_OUTPUT_COPIED = 253,
 	/* From this level on, the supervisor also saves the job's local files. */
 	FILE_REPORT_LOCAL_LEVEL = 10,
 };
@@ -43,6 +47,7 @@ enum {
 	REPORT_SAVE_BEGINS = 1 << 9, /* Has it asked for the checkpoint `path`? */
 	REPORT_SAVE_FILES = 1 << 10, /* The job is stopped. `id` is 1 if local files count. */
 	REPORT_BY_MOUNT = 1 << 11, /* CFS has reported this name, in order and without merging. */
+	REPORT_OUTPUT_OPENED = 1 << 12, /* The job waits until its output file is up to date. */
 };
 
 struct file_report {

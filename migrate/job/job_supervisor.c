@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <sys/socket.h>
 
+#include "common/unix.h"
 #include "migrate/files/private.h"
 #include "migrate/job/file_report.h"
 #include "migrate/job/jobd.h"
@@ -58,9 +59,22 @@ static void pass_answer(struct jobd *j, int status)
 	reply_fd(j, &j->out, status, -1);
 }
 
+/* False if the byte is an answer. FILE came with it, or is -1. */
+static bool take_order(struct jobd *j, uint8_t byte, int file)
+{
+	if (byte == FILE_REPORT_TERMINATE && j->group > 1)
+		killpg(j->group, SIGTERM);
+	else if (byte == FILE_REPORT_OUTPUT)
+		job_written_hold_opens(&j->pair.written, file);
+	else if (byte == FILE_REPORT_OUTPUT_COPIED)
+		job_written_allow_open(&j->pair.written);
+	return byte >= FILE_REPORT_OUTPUT_COPIED;
+}
+
 void supervisor_serve(struct jobd *j)
 {
 	struct wire_writer *queue = &j->reports;
+	_cleanup_close_ int file = -1;
 	uint8_t answer;
 	ssize_t len;
 
@@ -73,16 +87,13 @@ void supervisor_serve(struct jobd *j)
 	len = queue->len ? send(j->supervisor, queue->buf, queue->len, MSG_DONTWAIT) : 0;
 	if (len > 0)
 		memmove(queue->buf, queue->buf + len, queue->len -= (size_t)len);
-	len = queue->err ? 0 : recv(j->supervisor, &answer, 1, MSG_DONTWAIT);
-	if (len > 0 && answer == FILE_REPORT_TERMINATE) {
-		if (j->group > 1)
-			killpg(j->group, SIGTERM);
+	len = queue->err ? 0 : unix_recv_fds(j->supervisor, &answer, 1, MSG_DONTWAIT, &file, 1);
+	if (len > 0 && take_order(j, answer, file))
 		return;
-	}
 	/* An earlier answer is for a cfs-migrated that has died. */
 	if (len > 0 && !--j->nr_questions)
 		pass_answer(j, -answer);
-	if (len > 0 || (len < 0 && errno == EAGAIN))
+	if (len > 0 || len == -EAGAIN)
 		return;
 	close(TAKE_FD(j->supervisor));
 	job_written_release(&j->pair.written);

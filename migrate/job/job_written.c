@@ -166,12 +166,42 @@ static bool is_on_fuse(const struct job_written *w, int fd)
 	       st.f_type == FUSE_SUPER_MAGIC;
 }
 
+static void allow(const struct job_written *w, int event)
+{
+	const struct fanotify_response answer = { event, FAN_ALLOW };
+
+	(void)!write(w->contents, &answer, sizeof(answer));
+	close(event);
+}
+
+static void hold_open(struct job_written *w, const struct fanotify_event_metadata *e)
+{
+	if (e->pid <= 1 || w->has_lost_reports || w->nr_opens == WRITTEN_OPENS_MAX) {
+		allow(w, e->fd);
+		return;
+	}
+	w->opens[w->nr_opens++] = e->fd;
+	file_report_put(w->reports, (struct file_report){ REPORT_OUTPUT_OPENED, 0, "" });
+}
+
+void job_written_allow_open(struct job_written *w)
+{
+	if (!w->nr_opens)
+		return;
+	allow(w, w->opens[0]);
+	memmove(w->opens, w->opens + 1, --w->nr_opens * sizeof(*w->opens));
+}
+
 /* The pid is that of our namespace, also of a process that has ended, and 0 for all others. */
 static void take_event(struct job_written *w, int group, char *event)
 {
 	struct fanotify_event_metadata e;
 
 	memcpy(&e, event, sizeof(e)); /* Events with names are aligned to only four bytes. */
+	if (e.mask & FAN_OPEN_PERM) {
+		hold_open(w, &e);
+		return;
+	}
 	if (e.pid > 1 && e.fd >= 0)
 		report_event(w, 0, e.mask, e.fd, NULL);
 	if (e.mask & FAN_Q_OVERFLOW && group == w->contents)
@@ -317,7 +347,7 @@ static bool allow_more_groups(void)
 static int open_group(int *group, unsigned flags)
 {
 	while (*group < 0) {
-		*group = fanotify_init(FAN_CLASS_NOTIF | FAN_CLOEXEC | FAN_NONBLOCK | flags,
+		*group = fanotify_init(FAN_CLOEXEC | FAN_NONBLOCK | flags,
 				       O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 		if (*group < 0 && errno != EMFILE)
 			return -errno;
@@ -327,11 +357,27 @@ static int open_group(int *group, unsigned flags)
 	return 0;
 }
 
+static int open_contents(struct job_written *w)
+{
+	return open_group(&w->contents, w->reports ? FAN_CLASS_CONTENT | FAN_UNLIMITED_QUEUE : 0);
+}
+
+/* A user could otherwise make other users' opens of any file depend on this process. */
+void job_written_hold_opens(struct job_written *w, int fd)
+{
+	const int flags = fcntl(fd, F_GETFL);
+	struct statx st;
+
+	if (flags >= 0 && (flags & O_ACCMODE) != O_RDONLY &&
+	    !statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_TYPE, &st) &&
+	    S_ISREG(st.stx_mode) && !open_contents(w))
+		fanotify_mark(w->contents, FAN_MARK_ADD, FAN_OPEN_PERM, fd, NULL);
+}
+
 void job_written_watch(struct job_written *w, const char *ignored)
 {
 	const unsigned queue = w->reports ? FAN_UNLIMITED_QUEUE : 0;
-	int r = open_group(&w->contents, queue) ?:
-						  open_group(&w->names, queue | FAN_REPORT_DFID_NAME);
+	int r = open_contents(w) ?: open_group(&w->names, queue | FAN_REPORT_DFID_NAME);
 
 	snprintf(w->ignored, sizeof(w->ignored), "%s", ignored);
 	r = r ?: watch_mounts(w);
@@ -342,6 +388,8 @@ void job_written_watch(struct job_written *w, const char *ignored)
 
 void job_written_release(struct job_written *w)
 {
+	while (w->nr_opens)
+		job_written_allow_open(w);
 	cleanup_close_p(&w->contents);
 	cleanup_close_p(&w->names);
 	job_names_release(&w->cluster);

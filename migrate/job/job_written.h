@@ -15,7 +15,7 @@
 #include "migrate/job/job_names.h"
 #include "wire/codec.h"
 
-enum { WRITTEN_FILES_MAX = 256, WRITTEN_FILESYSTEMS_MAX = 64 };
+enum { WRITTEN_FILES_MAX = 256, WRITTEN_FILESYSTEMS_MAX = 64, WRITTEN_OPENS_MAX = 64 };
 
 /* Starts as JOB_WRITTEN_NONE. */
 struct job_written {
@@ -25,7 +25,8 @@ struct job_written {
 	struct wire_writer *reports; /* NULL: nobody wants any */
 	bool keeps_no_list, has_lost_reports;
 	char ignored[PATH_MAX]; /* CRIU writes there from within the job */
-	size_t nr_files, nr_filesystems;
+	size_t nr_files, nr_filesystems, nr_opens;
+	int opens[WRITTEN_OPENS_MAX]; /* the events of the opens that wait, oldest first */
 	struct written_file {
 		int fd; /* follows a rename */
 		dev_t dev;
@@ -42,6 +43,9 @@ struct job_written {
 
 /* Begins to watch, or adds the mounts that are new. */
 void job_written_watch(struct job_written *w, const char *ignored);
+/* Makes each open of the file FD by the job wait for job_written_allow_open(), and reports it. */
+void job_written_hold_opens(struct job_written *w, int fd);
+void job_written_allow_open(struct job_written *w);
 /* Stops watching, and forgets the files. */
 void job_written_release(struct job_written *w);
 /* Reads the events of both groups, and the reports of the mounts. */

@@ -5,12 +5,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/text_file.h"
+#include "migrate/resume/slurm.h"
 
 #define SCRIPT_NAME "slurm_script"
 
@@ -60,6 +62,16 @@ int batch_prepare(const struct resume_dir *d, char **script)
 	snprintf(copy, sizeof(copy), "%s/" SCRIPT_NAME, d->path);
 	*script = copy;
 	return r ?: provide_srun(d);
+}
+
+long batch_warning_seconds(const char *script)
+{
+	_cleanup_text_file_ struct text_file f = text_file_open(script, '\n');
+	long seconds = -1;
+
+	while (text_file_next(&f) && strchr("#\n", f.line[strspn(f.line, " \t")]))
+		seconds = MAX(seconds, slurm_warning_seconds(f.line));
+	return seconds;
 }
 
 static bool next_command(struct text_file *f)

@@ -12,6 +12,8 @@
 char **batch_find_script(char **command);
 /* Makes *SCRIPT name the job's copy, and sets the job's environment. 0 or -errno. */
 int batch_prepare(const struct resume_dir *d, char **script);
+/* As slurm_warning_seconds(), for the options at the top of SCRIPT. */
+long batch_warning_seconds(const char *script);
 /* Has SCRIPT the same commands as the job's copy? Its first line and #SBATCH lines may differ. */
 bool batch_is_same(const struct resume_dir *d, const char *script);
 /* The directory of the job, if this process is a part of such a job; else NULL. */

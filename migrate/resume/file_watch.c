@@ -18,6 +18,7 @@
 #include "common/dir.h"
 #include "common/file.h"
 #include "common/text_file.h"
+#include "common/unix.h"
 #include "migrate/plan/replaced.h"
 
 enum {
@@ -199,6 +200,8 @@ static void take_report(struct file_watch *w, const struct file_report *r)
 	if (r->flags & REPORT_SAVE_BEGINS)
 		file_watch_answer(w, strcmp(r->path, PATH_JOIN(w->dir->path, "partial")) ? -ENOENT :
 											   0);
+	else if (r->flags & REPORT_OUTPUT_OPENED)
+		w->nr_opens++;
 	else if (r->flags & REPORT_FAILED)
 		w->error = -(int)r->id;
 	else if (r->flags & REPORT_UNWATCHED)
@@ -247,6 +250,17 @@ bool file_watch_read(struct file_watch *w, bool *ret_saves_local)
 void file_watch_answer(struct file_watch *w, int error)
 {
 	send(w->sock, &(uint8_t){ (uint8_t)-error }, 1, MSG_NOSIGNAL);
+}
+
+void file_watch_hold_opens(struct file_watch *w, int fd)
+{
+	unix_send_fds(w->sock, &(uint8_t){ FILE_REPORT_OUTPUT }, 1, &fd, 1);
+}
+
+void file_watch_allow_opens(struct file_watch *w)
+{
+	for (; w->nr_opens; w->nr_opens--)
+		file_watch_answer(w, -FILE_REPORT_OUTPUT_COPIED);
 }
 
 /* ---- files without a report ---- */

@@ -15,6 +15,7 @@ struct file_watch {
 	bool has_run_steps; /* Slurm has started processes for it, whose files nobody reports. */
 	bool has_used_tmp;
 	bool ignores_cluster_names; /* No line of the batch script runs again. */
+	unsigned nr_opens; /* of an output file, which wait for file_watch_allow_opens() */
 	int error; /* -errno: `used` is incomplete */
 	const struct job_file *reopened; /* one whose use was `forbidden` */
 	/* The local files that the job has made on this node, for its next run here. */
@@ -29,6 +30,9 @@ int file_watch_open(struct file_watch *w, const struct resume_dir *dir);
 bool file_watch_read(struct file_watch *w, bool *ret_saves_local);
 /* ERROR is 0 or -errno. */
 void file_watch_answer(struct file_watch *w, int error);
+/* Makes the job wait whenever it opens the file FD, to which its output is copied. */
+void file_watch_hold_opens(struct file_watch *w, int fd);
+void file_watch_allow_opens(struct file_watch *w);
 /* Adds the job's files that no report has named, or not by their present names. */
 void file_watch_complete(struct file_watch *w);
 /*

@@ -67,21 +67,23 @@ static const char *default_parent(void)
 struct resume_owner identity_owner(const char *dir)
 {
 	struct resume_owner owner = { "" };
-	char text[160] = "", *rest;
+	char text[256] = "", *rest;
 
 	text_file_read(PATH_JOIN(dir, "cfs-job"), text, sizeof(text));
 	owner.number = strtoull(text, &rest, 10);
 	owner.nr_restarts = strtoull(rest, &rest, 10);
 	owner.submitted = strtoull(rest, &rest, 10);
-	sscanf(rest, "%47s", owner.id);
+	sscanf(rest, "%47s %63s", owner.id, owner.cluster);
 	return owner;
 }
 
 int identity_record(const struct resume_dir *d, const struct slurm_job *job)
 {
-	char text[160];
-	const int len = snprintf(text, sizeof(text), "%" PRIu64 " %" PRIu64 " %" PRIu64 " %s\n",
-				 job->number, job->nr_restarts, job->submitted, job->id);
+	const char *cluster = job->number ? getenv("SLURM_CLUSTER_NAME") : NULL;
+	char text[256];
+	const int len = snprintf(text, sizeof(text),
+				 "%" PRIu64 " %" PRIu64 " %" PRIu64 " %s %.63s\n", job->number,
+				 job->nr_restarts, job->submitted, job->id, cluster ?: "");
 
 	return file_replace(d->path, "cfs-job", text, (size_t)len, 0600);
 }

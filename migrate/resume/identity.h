@@ -15,6 +15,7 @@ int identity_claim(const struct resume_options *o, const struct slurm_job *job,
 struct resume_owner {
 	char id[48];
 	uint64_t number, nr_restarts, submitted;
+	char cluster[SLURM_NAME_MAX]; /* Slurm's; several may share one directory tree */
 };
 
 struct resume_owner identity_owner(const char *dir);

@@ -198,17 +198,22 @@ static int save(const struct resume_dir *d, const struct save_order *order)
 					 .level = ORDER_BOUND_LEVEL,
 					 .is_quiet = true };
 	struct run_answer answer;
+	bool is_supervisors = false;
 
 	for (int i = 0; i < SAVE_TRIES; i++) {
 		resume_dir_discard_partial(d);
 		if (order_ask(&conf, &answer) >= 0)
 			return 0;
+		is_supervisors = strstr(answer.reason, FILE_REPORT_REFUSAL);
 		if (answer.error == -ESRCH || !*answer.reason ||
-		    strstr(answer.reason, FILE_REPORT_REFUSAL))
+		    (is_supervisors && answer.error != -LAUNCH_STEP_RUNS))
 			return 1;
 		usleep(SAVE_AGAIN_US);
 	}
-	if (!order->is_quiet)
+	if (!order->is_quiet && is_supervisors)
+		print_error("cfs run: warning: cannot save the job, because a step of srun has not "
+			    "finished: only a step of one task is saved with the job\n");
+	else if (!order->is_quiet)
 		order_print_refusal(&conf, &answer);
 	return 1;
 }

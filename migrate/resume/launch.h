@@ -3,6 +3,7 @@
 #ifndef CFS_MIGRATE_RESUME_LAUNCH_H
 #define CFS_MIGRATE_RESUME_LAUNCH_H
 
+#include <errno.h>
 #include <stdint.h>
 #include <sys/types.h>
 
@@ -19,6 +20,9 @@ pid_t launch_job(const struct resume_options *o, const struct resume_dir *d, int
 
 /* Is standard input another file, or other bytes, than in the job's first run? May read it. */
 bool launch_has_other_input(const struct resume_dir *d);
+
+/* The supervisor's answer to a save that has to wait for a real step (real_step.h). */
+enum { LAUNCH_STEP_RUNS = EINPROGRESS };
 
 struct save_order {
 	uint32_t cpid;

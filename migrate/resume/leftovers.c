@@ -32,11 +32,12 @@ static uint64_t size_of(char *dir)
 struct search {
 	char *jobs; /* of slurm_list_jobs() */
 	time_t asked;
+	char cluster[SLURM_NAME_MAX];
 };
 
 /* NAME is what follows the prefix of a default name, or NULL. */
 static enum leftover_state state_of(struct search *s, const struct leftover *l, const char *name,
-				    const struct stat *lock)
+				    const char *cluster, const struct stat *lock)
 {
 	char line[64];
 
@@ -51,9 +52,10 @@ static enum leftover_state state_of(struct search *s, const struct leftover *l, 
 		free(s->jobs);
 		s->asked = time(NULL);
 		s->jobs = slurm_list_jobs();
+		slurm_cluster_name(s->cluster);
 	}
 	snprintf(line, sizeof(line), "\n%s\n", l->job);
-	if (!s->jobs)
+	if (!s->jobs || (*cluster && strcmp(cluster, s->cluster) != 0))
 		return LEFTOVER_UNKNOWN;
 	if (strstr(s->jobs, line))
 		return LEFTOVER_WAITING;
@@ -82,7 +84,7 @@ static bool visit(struct search *s, const FTSENT *e,
 	    !stat(PATH_JOIN(l.path, "previous"), &st))
 		l.saved = st.st_mtime;
 	l.bytes = size_of(real);
-	l.state = state_of(s, &l, name, &lock);
+	l.state = state_of(s, &l, name, owner.cluster, &lock);
 	fn(ctx, &l);
 	return true;
 }

@@ -15,7 +15,7 @@ struct leftover {
 		LEFTOVER_WAITING,
 		LEFTOVER_ABANDONED,
 		LEFTOVER_STOPPED, /* Its user has chosen the directory, and may continue from it. */
-		LEFTOVER_UNKNOWN, /* squeue does not tell */
+		LEFTOVER_UNKNOWN, /* squeue does not tell, or it is of another Slurm cluster */
 	} state;
 	uint64_t bytes;
 	time_t saved; /* 0: it has no checkpoint */

@@ -173,3 +173,11 @@ int output_copy(struct output *o, bool is_complete)
 	return o->at < o->sent ? skip_repeated(o, bytes, (size_t)len, is_complete) :
 				 send_bytes(o, bytes, (size_t)len);
 }
+
+void output_catch_up(struct output *o)
+{
+	int r = o->is_file ? output_copy(o, false) : 0;
+
+	for (const uint64_t size = o->spool_size; r > 0 && o->at < size;)
+		r = output_copy(o, false);
+}

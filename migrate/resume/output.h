@@ -31,5 +31,7 @@ int output_open(struct output *o, int dir, const char *name, int to, bool repeat
  * there is not; -EAGAIN: the stream is full; or -errno.
  */
 int output_copy(struct output *o, bool is_complete);
+/* Copies to a file all that the spool has now. */
+void output_catch_up(struct output *o);
 
 #endif

@@ -24,6 +24,7 @@
 #include "migrate/resume/launch.h"
 #include "migrate/resume/open_files.h"
 #include "migrate/resume/output.h"
+#include "migrate/resume/real_step.h"
 #include "migrate/resume/script.h"
 #include "migrate/resume/script_dirs.h"
 #include "migrate/resume/siblings.h"
@@ -41,6 +42,8 @@ enum {
 	DRAIN_MS = 2000,
 	CLEAN_UP_MS = 20000,
 	REQUEUE_MS = 60000,
+	WARNING_EARLY_S = 60, /* Slurm may send the signal of --signal so much too soon. */
+	REACTION_MS = 900000, /* A script that requeues itself after a signal does so this soon. */
 };
 
 struct run {
@@ -73,6 +76,9 @@ struct run {
 	uint64_t ask_ms;
 	unsigned nr_unanswered;
 	bool is_limit_handled;
+	long warning_s; /* of batch_warning_seconds() */
+	int slurm_signal; /* Slurm has sent it to a whole script, which has not got it yet */
+	uint64_t signalled_ms; /* when the script last got such a signal; 0: never */
 	bool is_fresh; /* It had no checkpoint. */
 };
 
@@ -99,8 +105,10 @@ static void signal_job(const struct run *r, int signo)
 		kill(r->stub, signo);
 }
 
-static void take_signal(struct run *r, int signo)
+static void take_signal(struct run *r, const struct signalfd_siginfo *info)
 {
+	const int signo = (int)info->ssi_signo;
+
 	if (signo == SIGHUP || signo == SIGINT || signo == SIGTERM) {
 		r->end_signal = signo;
 	} else if (signo == SIGTSTP && r->stub) {
@@ -108,7 +116,10 @@ static void take_signal(struct run *r, int signo)
 		raise(SIGSTOP);
 		killpg(r->stub, SIGCONT);
 	} else if (signo != SIGCHLD && signo != SIGPIPE) {
-		signal_job(r, signo);
+		if (r->script_word && !r->slurm_signal && (pid_t)info->ssi_pid == getppid())
+			r->slurm_signal = signo;
+		else
+			signal_job(r, signo);
 	}
 }
 
@@ -144,6 +155,17 @@ static void copy_output(struct run *r)
 	}
 }
 
+/* A script may search or copy its own output file. */
+static void serve_opens(struct run *r)
+{
+	if (!r->watch.nr_opens)
+		return;
+	/* CRIU opens a saved job's files before that job runs. */
+	for (size_t i = 0; (r->has_run || r->is_fresh) && !r->watch.reopened && i < 2; i++)
+		output_catch_up(&r->outputs[i]);
+	file_watch_allow_opens(&r->watch);
+}
+
 static uint64_t script_began_ns(const struct run *r)
 {
 	return r->script_word ? 0 : r->slurm.began_ns;
@@ -157,8 +179,12 @@ static void serve_files(struct run *r)
 
 	if (!file_watch_read(&r->watch, &conf.saves_local))
 		return;
-	file_watch_answer(&r->watch,
-			  r->watch.reopened ? -ESTALE : file_save(&r->watch, &conf, problem));
+	if (r->watch.reopened)
+		file_watch_answer(&r->watch, -ESTALE);
+	else if (r->script_word && real_step_is_running(r->dir.path))
+		file_watch_answer(&r->watch, -LAUNCH_STEP_RUNS);
+	else
+		file_watch_answer(&r->watch, file_save(&r->watch, &conf, problem));
 	if (*problem && !r->is_quiet)
 		print_error("cfs run: warning: cannot save the job: %s\n", problem);
 }
@@ -176,9 +202,10 @@ static void step(struct run *r)
 	poll(fds, ARRAY_LEN(fds),
 	     r->output_results[0] > 0 || r->output_results[1] > 0 ? 0 : TICK_MS);
 	while (read(r->signals, &info, sizeof(info)) > 0)
-		take_signal(r, (int)info.ssi_signo);
+		take_signal(r, &info);
 	reap_children(r);
 	serve_files(r);
+	serve_opens(r);
 	if (monotonic_ms() >= r->heartbeat_ms) {
 		r->heartbeat_ms = monotonic_ms() + RESUME_HEARTBEAT_MS;
 		if (!resume_dir_heartbeat(&r->dir)) {
@@ -284,6 +311,32 @@ static bool is_near_limit(struct run *r)
 	ask_slurm(r);
 	/* squeue rounds to seconds. */
 	return monotonic_ms() + 2000 >= timetable_last_save(&r->times);
+}
+
+/* A job that will continue needs no warning of its time limit. An undisturbed run has none. */
+static void pass_slurm_signal(struct run *r)
+{
+	bool is_warning = false;
+
+	if (r->warning_s >= 0) {
+		ask_slurm(r);
+		is_warning = r->state.is_preempted ||
+			     r->state.left_s <= (uint64_t)r->warning_s + WARNING_EARLY_S;
+	}
+	if (is_warning)
+		r->warning_s = -1;
+	if (!is_warning || !r->state.can_requeue || !save(r, false)) {
+		signal_job(r, r->slurm_signal);
+		r->signalled_ms = monotonic_ms();
+	}
+	r->slurm_signal = 0;
+}
+
+/* Such a script has left its work to answer the signal, and expects to start from its top. */
+static bool has_requeued_after_signal(const struct run *r, const struct slurm_state *state)
+{
+	return r->signalled_ms && monotonic_ms() < r->signalled_ms + REACTION_MS &&
+	       state->phase == SLURM_REQUEUED && !state->is_preempted;
 }
 
 /* A command that differs in each run never finds its checkpoint. */
@@ -409,26 +462,31 @@ static void cancel_job(struct run *r)
 /* Ends this run, so that a later one continues the job. */
 static int suspend(struct run *r)
 {
-	uint64_t until_ms;
+	uint64_t until_ms = r->times.limit_ms + REQUEUE_MS;
 
 	kill_job(r);
 	if (requeue(r)) {
-		/* The script must not get to its next command. */
-		for (until_ms = monotonic_ms() + REQUEUE_MS;
-		     !r->end_signal && monotonic_ms() < until_ms;)
-			step(r);
+		until_ms = monotonic_ms() + REQUEUE_MS;
 	} else if (!resume_dir_checkpoint(&r->dir)) {
 		print_error("cfs run: warning: the job has no checkpoint, so its next run starts "
 			    "from the beginning: check the files to which it appends\n");
 	} else if (*r->slurm.id || isatty(STDERR_FILENO)) {
 		tell_of_checkpoint(r);
 	}
+	/* The script must not get to its next command, so Slurm has to end it. */
+	while (!r->end_signal && monotonic_ms() < until_ms)
+		step(r);
+	if (!r->end_signal)
+		end_script(r);
 	return 128 + (r->end_signal ?: SIGTERM);
 }
 
 static int obey_signal(struct run *r)
 {
-	if (!r->options->dir && slurm_ask(&r->slurm).phase == SLURM_CANCELLED) {
+	const struct slurm_state state = slurm_ask(&r->slurm);
+
+	if ((!r->options->dir && state.phase == SLURM_CANCELLED) ||
+	    has_requeued_after_signal(r, &state)) {
 		cancel_job(r);
 		remove_directory(r, false);
 		return 128 + r->end_signal;
@@ -457,7 +515,9 @@ static int supervise(struct run *r)
 	for (step(r); r->stub && !r->end_signal && !r->watch.reopened; step(r)) {
 		if (!r->has_run)
 			continue;
-		if (is_near_limit(r)) {
+		if (r->slurm_signal) {
+			pass_slurm_signal(r);
+		} else if (is_near_limit(r)) {
 			r->is_limit_handled = true;
 			if (save(r, r->state.can_requeue) && r->state.can_requeue)
 				return suspend(r);
@@ -550,8 +610,10 @@ static int start(struct run *r, int reports)
 	const bool has_finished = siblings_take_finished(&r->dir, &r->slurm);
 	int error = identity_record(&r->dir, &r->slurm) ?: open_outputs(r);
 
-	if (!error && r->script_word)
+	if (!error && r->script_word) {
+		r->warning_s = batch_warning_seconds(*r->script_word);
 		error = batch_prepare(&r->dir, r->script_word);
+	}
 	r->signals = open_signals();
 	if (error || r->signals < 0)
 		return error ?: -errno;
@@ -573,6 +635,9 @@ static int start(struct run *r, int reports)
 	closed_files_note_outputs(&r->dir, &r->slurm);
 	if (*r->slurm.id)
 		warn_of_rerun(r);
+	for (size_t i = 0; i < 2; i++)
+		if (r->outputs[i].is_file)
+			file_watch_hold_opens(&r->watch, r->outputs[i].to);
 	r->has_run = has_finished;
 	r->stub = has_finished ? 0 : launch_job(r->options, &r->dir, reports, &r->started);
 	return r->stub < 0 ? r->stub : 0;

@@ -38,7 +38,7 @@ enum {
 	SUBMITTED,
 	NR_FIELDS
 };
-enum { ASK_S = 5, FIRST_ASK_TRIES = 3, REQUEUE_S = 60 };
+enum { ASK_S = 5, FIRST_ASK_TRIES = 3, REQUEUE_S = 60, WARNING_DEFAULT_S = 60 };
 
 static bool parse_number(const char *text, uint64_t *ret_number)
 {
@@ -196,6 +196,7 @@ struct slurm_state slurm_parse(char *line, uint64_t nr_restarts)
 		return state;
 	state.phase = phase_of(fields, state.nr_restarts > nr_restarts);
 	state.can_requeue = *fields[REQUEUE] != '0' && *fields[BATCH] != '0';
+	state.is_preempted = strcmp(fields[PREEMPTED], "N/A") != 0;
 	state.left_s = parse_duration(fields[TIME_LEFT]);
 	state.used_s = parse_duration(fields[TIME_USED]);
 	parse_number(fields[NUMBER], &state.number);
@@ -248,8 +249,9 @@ struct slurm_state slurm_ask(const struct slurm_job *job)
 
 char *slurm_list_jobs(void)
 {
-	/* The heading puts a newline before the first id. */
-	return read_answer((const char *[]){ "squeue", "--all", "--array", "--format=%i", NULL });
+	/* The heading puts a newline before the first id. %i shows a heterogeneous job as 12+0. */
+	return read_answer(
+		(const char *[]){ "squeue", "--all", "--array", "--format=%i\n%A", NULL });
 }
 
 bool slurm_requeue(const struct slurm_state *job)
@@ -258,19 +260,49 @@ bool slurm_requeue(const struct slurm_state *job)
 		   REQUEUE_S);
 }
 
+/* False: no answer. A setting that Slurm lacks is empty. */
+static bool read_setting(const char *name, char ret_value[SLURM_NAME_MAX])
+{
+	_cleanup_free_ char *config =
+		read_answer((const char *[]){ "scontrol", "show", "config", NULL });
+	const char *line = strstr(config ?: "", name);
+
+	*ret_value = 0;
+	if (line)
+		sscanf(line + strlen(name), " = %63s", ret_value);
+	return config;
+}
+
+bool slurm_cluster_name(char ret_name[SLURM_NAME_MAX])
+{
+	return read_setting("\nClusterName", ret_name);
+}
+
 bool slurm_appends(void)
 {
-	_cleanup_free_ char *config = NULL;
-	const char *mode = getenv("SLURM_OPEN_MODE"), *line;
-	char value;
+	const char *mode = getenv("SLURM_OPEN_MODE");
+	char value[SLURM_NAME_MAX];
 
 	if (mode)
 		return *mode == 'a';
-	config = read_answer((const char *[]){ "scontrol", "show", "config", NULL });
-	if (!config)
-		return true;
-	line = strstr(config, "JobFileAppend");
-	return line && sscanf(line, "JobFileAppend = %c", &value) == 1 && strchr("1yY", value);
+	return !read_setting("\nJobFileAppend", value) || strspn(value, "1yY");
+}
+
+/* The option is --signal=[{R|B}:]SIGNAL[@SECONDS]. */
+long slurm_warning_seconds(const char *line)
+{
+	const char *option = strstr(line, "--signal"), *comment = strstr(line, " #"), *at;
+	char value[64];
+	size_t nr_letters;
+
+	if (strncmp(line, "#SBATCH", strlen("#SBATCH")) != 0 || !option ||
+	    (comment && comment < option) || sscanf(option, "--signal%*[= \t\"']%63s", value) != 1)
+		return -1;
+	nr_letters = strspn(value, "BRbr");
+	if (value[nr_letters] != ':' || strcspn(value, "Bb") >= nr_letters)
+		return -1;
+	at = strchr(value, '@');
+	return at ? strtol(at + 1, NULL, 10) : WARNING_DEFAULT_S;
 }
 
 bool slurm_name_matches(const char *pattern, const char *path)

@@ -7,6 +7,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+enum { SLURM_NAME_MAX = 64 };
+
 struct slurm_job {
 	uint64_t number; /* SLURM_JOB_ID, which Slurm sets for every job */
 	char id[48]; /* "12", or "12_3" in an array; "": there is none */
@@ -28,6 +30,7 @@ struct slurm_state {
 		SLURM_ENDING, /* for another reason */
 	} phase;
 	bool can_requeue;
+	bool is_preempted; /* It may still run for its grace time. */
 	uint64_t left_s; /* UINT64_MAX: no limit */
 	uint64_t used_s; /* by this run; UINT64_MAX: unknown */
 	char id[48];
@@ -43,6 +46,13 @@ struct slurm_state slurm_parse(char *line, uint64_t nr_restarts);
 bool slurm_requeue(const struct slurm_state *job);
 /* The ids of all jobs that wait or run, each between newlines, to be freed. NULL: no answer. */
 char *slurm_list_jobs(void);
+/* The name of Slurm's cluster. False: no answer. */
+bool slurm_cluster_name(char ret_name[SLURM_NAME_MAX]);
+/*
+ * How many seconds before the time limit this #SBATCH line asks for a signal to the script; -1 if
+ * it asks for none. Pure.
+ */
+long slurm_warning_seconds(const char *line);
 /* Does Slurm keep the job's output files from run to run? */
 bool slurm_appends(void);
 /* Has PATH the name of the job's --output or --error? */

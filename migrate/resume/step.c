@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
-#include <sys/wait.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
@@ -16,6 +16,9 @@
 #include "common/mounts.h"
 #include "common/text_file.h"
 #include "migrate/resume/batch.h"
+#include "migrate/resume/file_table.h"
+#include "migrate/resume/real_step.h"
+#include "migrate/resume/slurm.h"
 
 /* The short options of srun(1) that have no value. */
 #define SHORT_FLAGS "EHlOQsuvXZ"
@@ -53,8 +56,7 @@ static bool expand(const struct step *s, const char *pattern, char ret_path[PATH
 					*p == 's' ? "" : job, *p == 'J' ? "." : "",
 					*p == 'j' ? "" : s->number);
 	}
-	return len < PATH_MAX && strpbrk(pattern, "./%") && !strchr(pattern, '\\') &&
-	       !getenv("SLURM_OPEN_MODE");
+	return len < PATH_MAX && strpbrk(pattern, "./%") && !strchr(pattern, '\\');
 }
 
 /* Slurm's own count starts again in each run, and lacks the steps that run in place. */
@@ -66,6 +68,30 @@ static void take_number(const char *dir, struct step *s)
 	if (write(file, "\n", 1) == 1)
 		snprintf(s->number, sizeof(s->number), "%lld",
 			 (long long)lseek(file, 0, SEEK_CUR) - 1);
+}
+
+static long number_or_one(const char *text)
+{
+	return MAX(strtol(text ?: "", NULL, 10), 1);
+}
+
+/* Without a number of tasks, Slurm starts as many as the job's processors or GPUs allow. */
+static bool has_one_task(const struct step *s)
+{
+	if (s->tasks)
+		return is_one(s->tasks);
+	return !getenv("SLURM_NTASKS_PER_GPU") && !getenv("SLURM_NTASKS_PER_SOCKET") &&
+	       !getenv("SLURM_NTASKS_PER_CORE") &&
+	       (!s->cpus ||
+		number_or_one(getenv("SLURM_CPUS_ON_NODE")) < 2 * number_or_one(s->cpus));
+}
+
+/* A colon separates the components of a heterogeneous step. */
+static bool has_components(char **argv)
+{
+	while (*argv && strcmp(*argv, ":") != 0)
+		argv++;
+	return *argv;
 }
 
 /* False if an option needs Slurm. Those marked 'u' mean nothing for a single task. */
@@ -103,21 +129,21 @@ static bool parse(int argc, char **argv, struct step *s)
 			return false;
 		if ((c == 'o' || c == 'e') && !expand(s, optarg, c == 'o' ? s->output : s->error))
 			return false;
-		s->tasks = c == 'n' ? optarg : s->tasks;
+		s->tasks = c == 'n' || (c == 'P' && !s->tasks) ? optarg : s->tasks;
 		s->nodes = c == 'N' ? optarg : s->nodes;
 		s->cpus = c == 'c' ? optarg : s->cpus;
 		s->dir = c == 'D' ? optarg : s->dir;
 		s->overlaps |= c == 'O';
 	}
-	return optind < argc && is_one(s->tasks) && is_one(s->nodes) &&
+	return optind < argc && has_one_task(s) && !has_components(argv) && is_one(s->nodes) &&
 	       is_one(getenv("SLURM_JOB_NUM_NODES"));
 }
 
 /* As in Slurm, a step waits for its share of the job's processors. The task keeps the lock. */
 static void await_processors(const char *dir, const struct step *s)
 {
-	const long all = MAX(strtol(getenv("SLURM_CPUS_ON_NODE") ?: "", NULL, 10), 1);
-	const long wanted = MIN(MAX(strtol(s->cpus ?: "", NULL, 10), 1), all);
+	const long all = number_or_one(getenv("SLURM_CPUS_ON_NODE"));
+	const long wanted = MIN(number_or_one(s->cpus), all);
 	const int opened = open(PATH_JOIN(dir, "cfs-bin/processors"), O_WRONLY | O_CREAT, 0600);
 	const int file = fcntl(opened, F_DUPFD, SLOT_FD_MIN);
 
@@ -133,9 +159,14 @@ static void await_processors(const char *dir, const struct step *s)
 
 static bool redirect(const char *path, int fd)
 {
-	_cleanup_close_ int file = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC,
-					0666);
+	struct stat st;
+	const bool exists = !stat(path, &st);
+	const int truncation = exists && st.st_size && slurm_appends() ? 0 : O_TRUNC;
+	_cleanup_close_ int file = -1;
 
+	if (!exists)
+		job_file_make_parents(path); /* as Slurm does from 23.02 on */
+	file = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | truncation, 0666);
 	return file >= 0 && dup2(file, fd) >= 0;
 }
 
@@ -217,44 +248,24 @@ static void number_output_files(const struct step *s, char **argv)
 	}
 }
 
-/* PATH may also lead to the directories of the jobs that have submitted this one. */
-static void execute_real(char **argv)
-{
-	_cleanup_free_ char *dirs = strdup(getenv("PATH") ?: "");
-	char real[PATH_MAX];
-
-	for (char *rest = dirs; rest;) {
-		const char *path = PATH_JOIN(strsep(&rest, ":"), basename(*argv));
-
-		if (realpath(path, real) && strcmp(basename(real), "cfs") != 0)
-			execv(path, argv);
-	}
-}
-
 int step_main(int argc, char **argv)
 {
 	struct step s = { getenv("SLURM_NTASKS") ?: getenv("SLURM_NTASKS_PER_NODE"),
 			  .cpus = getenv("SLURM_CPUS_PER_TASK") };
-	const char *dir = batch_enclosing_dir(), *failed = "srun";
+	const char *dir = batch_enclosing_dir(), *failed;
 
 	if (dir)
 		take_number(dir, &s);
-	if (dir && *s.number && parse(argc, argv, &s)) {
-		/* A step within a step would wait for its own processors. */
-		if (!s.overlaps &&
-		    strcmp(getenv("CFS_RESUME_STEP") ?: "", getenv("SLURM_JOB_ID") ?: "") != 0)
-			await_processors(dir, &s);
-		failed = execute(&s, argv + optind);
-	} else {
-		/* These name the nodes of the job's first run. Without them, srun asks Slurm. */
-		if (dir) {
-			unsetenv("SLURM_NODELIST");
-			unsetenv("SLURM_JOB_NODELIST");
-		}
+	if (!*s.number || !parse(argc, argv, &s)) {
 		if (*s.number)
 			number_output_files(&s, argv);
-		execute_real(argv);
+		return real_step_run(dir, argv);
 	}
+	/* A step within a step would wait for its own processors. */
+	if (!s.overlaps &&
+	    strcmp(getenv("CFS_RESUME_STEP") ?: "", getenv("SLURM_JOB_ID") ?: "") != 0)
+		await_processors(dir, &s);
+	failed = execute(&s, argv + optind);
 	print_error("srun: error: %s: %s\n", failed, strerror(errno));
 	return 2;
 }
@@ -262,16 +273,9 @@ int step_main(int argc, char **argv)
 /* slurmd writes the file. Opening it for writing makes it one of the job's. */
 int step_broadcast_main(int argc, char **argv)
 {
-	const pid_t pid = fork();
-	int status;
+	const int status = real_step_run(batch_enclosing_dir(), argv);
 
-	if (!pid)
-		execute_real(argv);
-	if (pid <= 0 || waitpid(pid, &status, 0) < 0) {
-		print_error("sbcast: error: %s\n", strerror(errno));
-		return 1;
-	}
 	if (!status && argc > 2 && close(open(argv[argc - 1], O_WRONLY | O_NONBLOCK | O_CLOEXEC)))
 		close(open(argv[argc - 1], O_RDONLY | O_NONBLOCK | O_CLOEXEC));
-	return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+	return status;
 }

@@ -139,7 +139,8 @@ diff <(as_ada cat /cluster/careless/c.closed) <(echo header; as_ada cat task1.op
 must_be "the kept copy" "$(as_ada sh -c "cat cfs-resume-$careless-*.newer-*/cluster/careless/c.closed; rm -r cfs-resume-$careless-*.newer-*")" header
 must_equal_twin "$raised" raised 600
 must_be "the restarts after the limit was raised" "$(field "$raised" RestartCnt)" 0
-eventually 200 "the job whose command changes has ended" has_field "$changing" State COMPLETED
+eventually 200 "the job whose command changes has ended" has_field "$changing" State TIMEOUT
+must_fail "" as_ada grep '^end' changing.out
 as_ada sh -c "grep 'is not requeued' changing.out && rm -r cfs-resume-$changing-*"
 must_equal_twin "$orphan" own/orphan 200 open
 must_equal_twin "$long" long 1050 open closed

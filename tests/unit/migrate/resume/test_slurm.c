@@ -58,3 +58,20 @@ Test(slurm, knows_output_files_by_their_pattern)
 	cr_assert_not(slurm_name_matches("%j.out", "/cluster/all.out"));
 	cr_assert_not(slurm_name_matches("*", "/cluster/all.out"));
 }
+
+Test(slurm, knows_a_job_in_its_grace_time)
+{
+	cr_assert(parse("RUNNING|0:59|1|1|1|1798970000|None|2:03|").is_preempted);
+	cr_assert_not(parse("RUNNING|0:59|1|1|1|N/A|None|2:03|").is_preempted);
+}
+
+Test(slurm, reads_when_the_script_wants_a_warning)
+{
+	cr_assert_eq(slurm_warning_seconds("#SBATCH --signal=B:USR1@120"), 120);
+	cr_assert_eq(slurm_warning_seconds("#SBATCH -t 5 --signal RB:10 -n 1"), 60);
+	cr_assert_eq(slurm_warning_seconds("#SBATCH --signal=\"B:SIGUSR2@0\"\n"), 0);
+	cr_assert_eq(slurm_warning_seconds("#SBATCH --signal=USR1@120"), -1, "only for steps");
+	cr_assert_eq(slurm_warning_seconds("#SBATCH --signal=R:BUS@120"), -1);
+	cr_assert_eq(slurm_warning_seconds("##SBATCH --signal=B:USR1"), -1);
+	cr_assert_eq(slurm_warning_seconds("#SBATCH -t 5 # --signal=B:USR1"), -1);
+}

@@ -181,6 +181,7 @@ static void take_use(struct file_watch *w, const struct file_report *r)
 	struct job_file *f;
 
 	w->has_run_steps |= !strcmp(name, "srun") || !strcmp(name, "sbcast");
+	w->has_ended_step |= !strcmp(name, "srun") && r->flags == REPORT_READ;
 	if (r->flags == REPORT_READ &&
 	    (replaced_is_installed(r->path) || path_is_within(r->path, "/etc")))
 		return;

@@ -13,6 +13,7 @@ struct file_watch {
 	struct file_table used, unwatched_mounts;
 	uint64_t began_ns; /* The job has changed no file earlier in this run. */
 	bool has_run_steps; /* Slurm has started processes for it, whose files nobody reports. */
+	bool has_ended_step; /* Slurm's srun has exited. The reader resets this. */
 	bool has_used_tmp;
 	bool ignores_cluster_names; /* No line of the batch script runs again. */
 	unsigned nr_opens; /* of an output file, which wait for file_watch_allow_opens() */

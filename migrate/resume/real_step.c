@@ -99,8 +99,7 @@ static void wait_while_job_ends(const struct resume_owner *owner)
 	for (int i = 0; is_ending || i < ASK_TRIES; i++) {
 		const struct slurm_state state = slurm_ask(&job);
 
-		if (state.phase == SLURM_CANCELLED ||
-		    (state.phase == SLURM_RUNNING && !state.is_preempted))
+		if (state.phase && !slurm_is_interrupting(&state))
 			return;
 		is_ending |= state.phase != SLURM_UNKNOWN;
 		if (is_ending)

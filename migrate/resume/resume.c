@@ -76,6 +76,7 @@ struct run {
 	uint64_t ask_ms;
 	unsigned nr_unanswered;
 	bool is_limit_handled;
+	bool has_lost_step; /* Slurm has killed a real step, and the script has gone on. */
 	long warning_s; /* of batch_warning_seconds() */
 	int slurm_signal; /* Slurm has sent it to a whole script, which has not got it yet */
 	uint64_t signalled_ms; /* when the script last got such a signal; 0: never */
@@ -171,15 +172,28 @@ static uint64_t script_began_ns(const struct run *r)
 	return r->script_word ? 0 : r->slurm.began_ns;
 }
 
+/* A script that calls Slurm's srun by its path gets past real_step_run(). */
+static void check_ended_step(struct run *r)
+{
+	if (r->watch.has_ended_step && r->script_word && !real_step_is_running(r->dir.path)) {
+		const struct slurm_state state = slurm_ask(&r->slurm);
+
+		r->has_lost_step |= slurm_is_interrupting(&state);
+	}
+	r->watch.has_ended_step = false;
+}
+
 static void serve_files(struct run *r)
 {
 	struct file_save_conf conf = { false, r->options->scratch_max, r->files, r->script_word,
 				       script_began_ns(r) };
 	char problem[FILE_PROBLEM_MAX] = "";
+	const bool is_stopped = file_watch_read(&r->watch, &conf.saves_local);
 
-	if (!file_watch_read(&r->watch, &conf.saves_local))
+	check_ended_step(r);
+	if (!is_stopped)
 		return;
-	if (r->watch.reopened)
+	if (r->watch.reopened || r->has_lost_step)
 		file_watch_answer(&r->watch, -ESTALE);
 	else if (r->script_word && real_step_is_running(r->dir.path))
 		file_watch_answer(&r->watch, -LAUNCH_STEP_RUNS);
@@ -506,13 +520,16 @@ static int obey_signal(struct run *r)
 	if (r->watch.reopened)
 		return stop_for_changed_file(r);
 	/* The loss of its files may have ended the job. */
-	return r->stub || !WIFEXITED(r->status) || file_watch_has_lost_tmp(&r->watch) ? suspend(r) :
-											finish(r);
+	if (r->stub || !WIFEXITED(r->status) || r->has_lost_step ||
+	    file_watch_has_lost_tmp(&r->watch))
+		return suspend(r);
+	return finish(r);
 }
 
 static int supervise(struct run *r)
 {
-	for (step(r); r->stub && !r->end_signal && !r->watch.reopened; step(r)) {
+	for (step(r); r->stub && !r->end_signal && !r->watch.reopened && !r->has_lost_step;
+	     step(r)) {
 		if (!r->has_run)
 			continue;
 		if (r->slurm_signal) {
@@ -529,6 +546,8 @@ static int supervise(struct run *r)
 		step(r);
 	if (r->watch.reopened)
 		return stop_for_changed_file(r);
+	if (r->has_lost_step)
+		return suspend(r);
 	return r->end_signal ? obey_signal(r) : finish(r);
 }
 

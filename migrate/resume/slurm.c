@@ -254,6 +254,12 @@ char *slurm_list_jobs(void)
 		(const char *[]){ "squeue", "--all", "--array", "--format=%i\n%A", NULL });
 }
 
+bool slurm_is_interrupting(const struct slurm_state *job)
+{
+	return job->phase == SLURM_RUNNING ? job->is_preempted :
+					     job->phase && job->phase != SLURM_CANCELLED;
+}
+
 bool slurm_requeue(const struct slurm_state *job)
 {
 	return run((const char *[]){ "scontrol", "requeue", job->id, NULL }, STDERR_FILENO,

@@ -43,6 +43,8 @@ struct slurm_job slurm_find_job(void);
 struct slurm_state slurm_ask(const struct slurm_job *job);
 /* Parses squeue's answer to that question, and changes LINE. Pure. */
 struct slurm_state slurm_parse(char *line, uint64_t nr_restarts);
+/* Has Slurm begun to end the job, which may then run again? */
+bool slurm_is_interrupting(const struct slurm_state *job);
 bool slurm_requeue(const struct slurm_state *job);
 /* The ids of all jobs that wait or run, each between newlines, to be freed. NULL: no answer. */
 char *slurm_list_jobs(void);

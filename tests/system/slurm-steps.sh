@@ -55,6 +55,7 @@ slurm node1 scontrol update PartitionName=normal GraceTime=5
 TWO_TASKS="echo start >>result; until [ -e \$CFS_RESUME_DIR/checkpoint ]; do sleep 0.5; done
 	srun -n 2 sh -c 'trap \"exit 0\" TERM; $PAUSE; echo whole >part.\$SLURM_PROCID'"
 submit requeued 3 "$TWO_TASKS; sleep 5; cat part.* >>result" --ntasks 2 --nodelist node1
+submit direct 3 "${TWO_TASKS/srun/$SLURM/usr/bin/srun}; sleep 5; cat part.* >>result" --ntasks 2 --nodelist node1
 submit preempted 3 "$TWO_TASKS; cat part.* >>result" --ntasks 2 --nodelist node2
 submit warned 1h "#SBATCH --time=60 --signal=B:USR1@3600
 	trap 'echo warned >>result' USR1; $PAUSE; echo end >>result" --nodelist node1
@@ -77,12 +78,12 @@ submit parts 1h "#SBATCH --ntasks=1 --nodelist=node3
 	srun echo a : echo b | sort >result; $PAUSE"
 
 step "a step that Slurm has killed runs again"
-for name in requeued preempted signalled; do eventually 90 "$name waits" has $name/waits; done
-as_ada scontrol requeuehold "${jobs[requeued]}"
+for name in requeued direct preempted signalled; do eventually 90 "$name waits" has $name/waits; done
+as_ada scontrol requeuehold "${jobs[requeued]},${jobs[direct]}"
 as_ada scancel --batch --signal USR1 "${jobs[signalled]}"
 as_ada srun --quiet --partition urgent --nodelist node2 --cpus-per-task 8 touch preempted/go
-for name in requeued signalled; do restart $name; done
-for name in requeued preempted; do must_give $name "start whole whole"; done
+for name in requeued direct signalled; do restart $name; done
+for name in requeued direct preempted; do must_give $name "start whole whole"; done
 
 step "a script that requeues itself after a signal starts over"
 must_give signalled "start start whole"

@@ -14,12 +14,12 @@
 
 /* An inode with more than this is not worth carrying, and a reply with more takes no further ones. */
 enum { HOLES_MAX = 1024, XATTR_BYTES_MAX = 64 << 10, REPLY_BYTES = 1 << 20 };
-/* So much is promised at a time, but no more than a part of what is left: others must not be refused soon because of it. */
 /*
  * A mount that creates names all over a directory needs a round trip for each, until it knows their neighbours. So many names cost about
  * as much as that round trip. In a larger directory, the mount would not come to know enough of them.
  */
 enum { AHEAD_NAMES = 192, AHEAD_DIR_MAX = 1 << 18 };
+/* So much is promised at a time, but no more than a part of what is left: others must not be refused soon because of it. */
 enum { PROMISE_BLOCKS = 16384, PROMISE_INODES = 4096, PROMISE_PART = 4 };
 
 struct taking {

@@ -36,8 +36,9 @@ scatter() # FILE-LIST PIECE-KIB COUNT [BYTES]
 }
 
 lab up 1 --spread --disk 300M
+# A writer that stalls between smaller writes leaves pieces that are not worth an object.
 on node1 sh -ec 'head -c 160M /dev/urandom >/tmp/image; fallocate -p -o 50M -l 3M /tmp/image
-	cp /tmp/image /cluster/image; cfs sync'
+	dd if=/tmp/image of=/cluster/image bs=1M conv=sparse status=none; cfs sync'
 eventually 30 "the image has spread" has_between 156 156
 
 step "a rollback and a copy of more than the free space"

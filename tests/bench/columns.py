@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The filesystems that compare measures. All are mounted in nodes of a lab, and end with it."""
+import contextlib
 import os
 import pathlib
+import select
 import subprocess
 import uuid
 
-from harness import NODES, Lab
+from harness import CFS_PROGRAMS, NODES, Lab
+from samples import ProcessorClock
 
 SERVER, CLIENT, OTHER = NODES
 REMOTE = "node4"  # It stores nothing.
@@ -21,6 +24,7 @@ class Column:
     serves_users = True
     servers, clients = NODES, [CLIENT, OTHER, REMOTE]
     prefix = []  # This goes before each measured command.
+    programs = ()  # The names of its daemons begin so.
 
     def __init__(self, name, lab, work, about):
         self.name, self.lab, self.about = name, lab, about
@@ -31,6 +35,29 @@ class Column:
     def sh(self, script, node=CLIENT, timeout=120):
         return self.lab.node(node, *self.prefix, "bash", "-ec", script, timeout=timeout,
                              stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, start_new_session=True)
+
+    def clock(self) -> ProcessorClock:
+        return ProcessorClock(self.lab.pids(self.programs))
+
+    def sh_in_laps(self, script: str, node: str = CLIENT, timeout: int = 120) -> tuple[str, list[tuple[float, float]]]:
+        """Runs a script that waits for a byte after each line. Returns its output, and the daemons' time for each line."""
+        clock, laps, output = self.clock(), [], b""
+        process = self.lab.start(node, *self.prefix, "bash", "-ec", script, stdin=subprocess.PIPE,
+                                 stderr=subprocess.PIPE, start_new_session=True)
+        try:
+            while select.select([process.stdout], [], [], timeout)[0]:
+                if not (more := os.read(process.stdout.fileno(), 1 << 16)):
+                    if process.wait(timeout):
+                        raise subprocess.CalledProcessError(process.returncode, script, stderr=process.stderr.read())
+                    return output.decode(), laps
+                output += more
+                if more.endswith(b"\n"):
+                    laps.append(clock.lap())
+                    with contextlib.suppress(BrokenPipeError):
+                        os.write(process.stdin.fileno(), b".")
+            raise subprocess.TimeoutExpired(script, timeout)
+        finally:
+            process.kill()
 
     def daemon(self, command, node=CLIENT):
         """Runs a command that leaves a process behind, which must not keep our pipes open."""
@@ -70,6 +97,7 @@ class Local(Column):
 
 class Passthrough(Column):
     is_shared = False
+    programs = ("passthrough_ll",)
 
     # "strict" makes the kernel ask as often as it has to ask CFS, so it shows what that alone costs.
     OPTIONS = {"passthrough": "", "pinned": "-s -o cache=always", "strict": "-s -o cache=always,timeout=0.08,default_permissions"}
@@ -93,6 +121,8 @@ class Passthrough(Column):
 
 
 class Cfs(Column):
+    programs = CFS_PROGRAMS
+
     def __init__(self, name, lab, work, about):
         super().__init__(name, lab, work, about)
         self.root = "/cluster"
@@ -117,6 +147,7 @@ class MooseFs(Column):
     """Its defaults, with a master on SERVER and a chunk server on each node."""
 
     PACKAGES = "moosefs"
+    programs = ("mfs",)
     syncs, port = False, 9419  # It takes four ports from this one on.
 
     def __init__(self, name, lab, work, files):
@@ -167,6 +198,7 @@ class CephFs(Column):
     """Its defaults, through ceph-fuse: a monitor and a metadata server on SERVER, and BlueStore in a file on each node."""
 
     FSID = "8b3e0c52-7a4f-4d6e-9c11-5f2a6d0e4b37"
+    programs = ("ceph-",)
 
     def __init__(self, name: str, lab: Lab, work: pathlib.Path, files: pathlib.Path) -> None:
         super().__init__(name, lab, work, "CephFS")
@@ -215,6 +247,8 @@ class CephFs(Column):
 class GlusterFs(Column):
     """Its defaults, with one replicated volume that has a brick on each node."""
 
+    programs = ("gluster",)
+
     def __init__(self, name, lab, work, files):
         super().__init__(name, lab, work, "GlusterFS")
         self.files = files
@@ -245,6 +279,7 @@ class SeaweedFs(Column):
     """Its defaults, with a master and a filer on SERVER and a volume server on each node."""
 
     PROGRAM = "weed"  # Debian does not package it, so it is taken from PATH.
+    programs = (PROGRAM,)
 
     def __init__(self, name: str, lab: Lab, work: pathlib.Path, program: pathlib.Path) -> None:
         super().__init__(name, lab, work, "SeaweedFS")

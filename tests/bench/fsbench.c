@@ -52,7 +52,7 @@ struct bench {
 	const char *dir;
 	int count, nr_threads, file_mib;
 	double seconds;
-	bool settles, is_large_own;
+	bool settles, is_large_own, waits;
 	const struct op *op;
 	int nr_sets;
 	const char *suffix;
@@ -411,11 +411,23 @@ static void worker_init(struct worker *w, struct bench *b, int number, bool has_
 	}
 }
 
+/* The caller reads the daemons' processor time meanwhile. */
+static void await_caller(const struct bench *b)
+{
+	if (!b->waits)
+		return;
+	putchar('\n');
+	fflush(stdout);
+	getchar();
+}
+
 static int usage(void)
 {
-	fprintf(stderr, "usage: fsbench [-t THREADS] [-s SECONDS] [-m MIB_OF_LARGE_FILE] [-f] [-o] DIR [COUNT [OPERATION...]]\n"
+	fprintf(stderr, "usage: fsbench [-t THREADS] [-s SECONDS] [-m MIB_OF_LARGE_FILE] [-f] [-o] [-w] DIR [COUNT [OPERATION...]]\n"
 			"-f: fsync the directory after each operation, outside of its time\n"
-			"-o: each thread has a large file of its own\noperations:");
+			"-o: each thread has a large file of its own\n"
+			"-w: before each operation and after the last, end the line and read a byte\n"
+			"operations:");
 	for (size_t i = 0; i < sizeof(ops) / sizeof(*ops); i++)
 		fprintf(stderr, " %s", ops[i].name);
 	fprintf(stderr, "\n");
@@ -430,7 +442,7 @@ int main(int argc, char **argv)
 	struct worker *workers;
 	int r = 0;
 
-	for (int c; (c = getopt(argc, argv, "t:s:m:fo")) != -1;) {
+	for (int c; (c = getopt(argc, argv, "t:s:m:fow")) != -1;) {
 		if (c == 't')
 			b.nr_threads = atoi(optarg);
 		else if (c == 's')
@@ -441,6 +453,8 @@ int main(int argc, char **argv)
 			b.settles = true;
 		else if (c == 'o')
 			b.is_large_own = true;
+		else if (c == 'w')
+			b.waits = true;
 		else
 			return usage();
 	}
@@ -457,8 +471,10 @@ int main(int argc, char **argv)
 		worker_init(&workers[i], &b, i, b.nr_threads > 1);
 	for (int i = 0; r == 0 && names[i]; i++) {
 		fputs(i ? ", " : "{", stdout);
+		await_caller(&b);
 		r = run(&b, workers, names[i]);
 	}
+	await_caller(&b);
 	printf("}\n");
 	for (int i = 0; i < b.nr_threads; i++)
 		free(workers[i].buf);

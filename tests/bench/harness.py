@@ -1,14 +1,17 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """What the benchmark scripts share: commands, labs, and libfuse's example."""
+import contextlib
 import json
 import os
 import pathlib
+import re
 import subprocess
 import sys
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 EXAMPLE = pathlib.Path("/usr/share/doc/libfuse3-dev/examples/passthrough_ll.c")
 NODES = ["node1", "node2", "node3"]
+CFS_PROGRAMS = ("cfs", "mount.fuse.cfs")
 
 
 def say(text):
@@ -18,6 +21,10 @@ def say(text):
 def run(*command, timeout=120, **kw):
     return subprocess.run([str(c) for c in command], check=True, timeout=timeout, text=True,
                           stdout=subprocess.PIPE, **kw).stdout
+
+
+def source_of(build):
+    return pathlib.Path(re.search(r"^abs_top_srcdir = (.*)", (build / "Makefile").read_text(), re.M)[1]).resolve()
 
 
 class Lab:
@@ -45,9 +52,26 @@ class Lab:
     def node(self, name, *command, timeout=120, **kw):
         return self("exec", name, "--", *command, timeout=timeout, **kw)
 
-    def start(self, name, *command):
+    def start(self, name, *command, stdin=subprocess.DEVNULL, **kw):
         return subprocess.Popen([str(c) for c in [*self.base, "exec", name, "--", *command]], env=self.env,
-                                text=True, stdout=subprocess.PIPE, stdin=subprocess.DEVNULL)
+                                text=True, stdout=subprocess.PIPE, stdin=stdin, **kw)
+
+    def cgroup(self):
+        mounts = [line.split() for line in pathlib.Path("/proc/mounts").read_text().splitlines()]
+        return pathlib.Path(next(m[1] for m in mounts if m[2] == "cgroup2"), "cfs-lab", self.name)
+
+    def pids(self, programs):
+        """The processes of all nodes whose names begin with one of PROGRAMS."""
+        found = []
+        for pid in (pid for procs in self.cgroup().rglob("cgroup.procs") for pid in procs.read_text().split()):
+            with contextlib.suppress(OSError):
+                found += [pid] * pathlib.Path(f"/proc/{pid}/comm").read_text().startswith(programs)
+        return found
+
+    def await_health(self, seconds=0):
+        """Waits until the cluster has been HEALTHY for so many seconds."""
+        self.node("node1", "bash", "-c", "while :; do if ! cfs status --check >/dev/null; then SECONDS=0; "
+                  f"elif ((SECONDS >= {seconds})); then exit; fi; sleep 0.2; done", timeout=900)
 
     def status(self, name="node1"):
         return json.loads(self.node(name, "cfs", "status", "--json"))

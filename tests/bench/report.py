@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The result of compare as tables, as a picture, and judged against the goals."""
 import html
+import math
 import statistics
 from typing import Any
+
+from samples import interval
 
 QUIET = 0.1  # Others may use so much of one processor.
 COLOURS = ["#999999", "#e69f00", "#f0e442", "#0072b2", "#56b4e9", "#009e73", "#cc79a7", "#d55e00"]
@@ -48,6 +51,11 @@ def is_time(row):
 def median(row, column, field="value"):
     values = [s[field] for s in row["samples"].get(column, {}).values() if field in s]
     return statistics.median(values) if values else None
+
+
+def spread(row: dict[str, Any], column: str) -> float | None:
+    values = [s["value"] for s in row["samples"].get(column, {}).values()]
+    return interval(values) if values else None
 
 
 def pairs(row, column, field="value"):
@@ -120,15 +128,32 @@ def quietness(result):
     return f"The machine was quiet: {text}"
 
 
+def cost_line(row: dict[str, Any], columns: list[str]) -> list[str]:
+    """Each operation of a row in MB/s moves one MiB."""
+    unit, factor = {"MB/s": ("s/GiB", 1024 / 1e6), "s": ("ms", 1e-3)}.get(row["unit"], ("us", 1))
+    costs = [(median(row, c, "cpu_us"), median(row, c, "busiest_us")) for c in columns]
+    return [f'{row["title"]}, {unit}',
+            *(f"{figure(total * factor)} / {figure(busiest * factor)}" if total else "-" for total, busiest in costs)]
+
+
+def spread_line(row: dict[str, Any], columns: list[str]) -> list[str]:
+    spreads = [spread(row, c) for c in columns]
+    return [row["title"], *("-" if s is None or s == math.inf else f"{s:.0%}" for s in spreads),
+            str(max(map(len, row["samples"].values()), default=0))]
+
+
 def text(result):
     columns, rows = list(result["columns"]), result["rows"].values()
     rates = [[f'{r["title"]}, {r["unit"]}', *(figure(median(r, c)) for c in columns)] for r in rows]
     latencies = [[r["title"], *(f'{figure(median(r, c, "p50_us"))} / {figure(median(r, c, "p99_us"))}' for c in columns)]
                  for r in rows if any(median(r, c, "p50_us") for c in columns)]
     fields = ["row", "against", "measured", "range", "must", "aim", "verdict"]
-    parts = [f'`{result["command"]}`\n{result["machine"]}; rounds: {result["rounds"]}; {result["seconds"]:.0f} s.\n',
+    parts = [f'`{result["command"]}`\n{result["machine"]}; rounds: {result["rounds"]} or more; {result["seconds"]:.0f} s.\n',
              "".join(f"* {name}: {about}\n" for name, about in result["columns"].items()),
              table([["medians of the rounds", *columns], *rates])]
+    if costs := [cost_line(r, columns) for r in rows if any(median(r, c, "cpu_us") for c in columns)]:
+        parts.append(table([["processor time of the daemons, all / busiest thread", *columns], *costs]))
+    parts.append(table([["95 % interval of the mean, ±", *columns, "rounds"], *(spread_line(r, columns) for r in rows)]))
     if latencies:
         parts.append(table([["one call, median / p99, us", *columns], *latencies]))
     if result["failures"]:

@@ -42,12 +42,18 @@ class Load:
     def wants(self, *keys):
         return not self.wanted.isdisjoint(keys)
 
-    def command(self, directory, count, ops, threads=1, seconds=0, settles=False):
-        return (f"{self.fsbench} {'-f ' * settles}-t {threads} -s {seconds * self.scale} -m {self.mib} "
+    def command(self, directory, count, ops, threads=1, seconds=0, settles=False, waits=False):
+        return (f"{self.fsbench} {'-f ' * settles}{'-w ' * waits}-t {threads} -s {seconds * self.scale} -m {self.mib} "
                 f"{directory} {count} {ops}")
 
-    def bench(self, col, directory, *args, node=CLIENT, **kw):
-        return json.loads(col.sh(f"mkdir -p {directory}; {self.command(directory, *args, **kw)}", node))
+    def bench(self, col, directory, *args, node=CLIENT, first=":", **kw):
+        """Returns fsbench's results, each with the daemons' processor time. FIRST is a command that runs before."""
+        command = self.command(directory, *args, waits=True, **kw)
+        output, laps = col.sh_in_laps(f"mkdir -p {directory}; {first}; {command}", node)
+        results = json.loads(output)
+        for result, used in zip(results.values(), laps[1:]):
+            result.update(cost(used, result["count"]))
+        return results
 
     def tarball(self, files=800):
         """Real files that every build machine has."""
@@ -67,14 +73,22 @@ class Load:
         return repository
 
 
+def cost(used: tuple[float, float], count: float = 1) -> dict[str, float]:
+    """The daemons' processor time for one of COUNT operations."""
+    return {"cpu_us": used[0] * 1e6 / max(count, 1), "busiest_us": used[1] * 1e6 / max(count, 1)}
+
+
 def sample(result, factor=1):
-    return {"value": result["per_second"] * factor, "p50_us": result["p50_us"], "p99_us": result["p99_us"]}
+    return {"value": result["per_second"] * factor,
+            **{field: result[field] for field in ("p50_us", "p99_us", "cpu_us", "busiest_us") if field in result}}
 
 
-def seconds_of(col, command):
-    """The clock is read in the node, so that entering it does not count."""
+def timed(col, command, count=None):
+    """A sample of the command's seconds, or of its COUNT operations per second. Entering the node does not count."""
+    clock = col.clock()
     began, ended = col.sh(f"echo $EPOCHREALTIME; {{ {command}; }} >/dev/null; echo $EPOCHREALTIME").split()
-    return float(ended) - float(began)
+    seconds = float(ended) - float(began)
+    return {"value": count / seconds if count else seconds, **cost(clock.lap(), count or 1)}
 
 
 def once(col, what):
@@ -140,9 +154,9 @@ def cold(load, col, _):
         yield "stat.warm", sample(warm["stat_again"])
     if load.wants("ls.cold", "ls.warm"):
         for key in "ls.cold", "ls.warm":
-            yield key, {"value": nr_ls / seconds_of(col, f"ls -l {base}/ls")}
+            yield key, timed(col, f"ls -l {base}/ls", nr_ls)
     if load.wants("find.cold"):
-        yield "find.cold", {"value": seconds_of(col, f"find {base}/find -size +1")}
+        yield "find.cold", timed(col, f"find {base}/find -size +1")
     if load.wants("seq_read.cold"):
         yield "seq_read.cold", sample(load.bench(col, f"{base}/seq_read.cold", load.mib, "seq_read")["seq_read"], 1.048576)
     for jobs in 1, 16:
@@ -181,19 +195,19 @@ def remote(load: Load, col: Column, here: str) -> Samples:
 
 def tree(load, col, here):
     col.sh(f"mkdir -p {here}/a; cat {load.tarball()} >/dev/null; tar --version; cp --version")
-    yield "untar", {"value": seconds_of(col, f"tar -C {here}/a -xf {load.tarball()}")}
+    yield "untar", timed(col, f"tar -C {here}/a -xf {load.tarball()}")
     if load.wants("cp"):
-        yield "cp", {"value": seconds_of(col, f"cp -a {here}/a {here}/b")}
-    yield "rm", {"value": seconds_of(col, f"rm -rf {here}/a")}
+        yield "cp", timed(col, f"cp -a {here}/a {here}/b")
+    yield "rm", timed(col, f"rm -rf {here}/a")
 
 
 def git(load, col, here):
     source = load.repository()
     col.sh(f"git -C {source} status; cat {source}/.git/objects/pack/* >/dev/null")
-    yield "git.clone", {"value": seconds_of(col, f"git clone -q --no-hardlinks {source} {here}")}
+    yield "git.clone", timed(col, f"git clone -q --no-hardlinks {source} {here}")
     # Files that are as young as the index would be read again each time.
     col.sh(f"touch -d '2 seconds' {here}/.git/index")
-    yield "git.status", {"value": seconds_of(col, f"git -C {here} --no-optional-locks status")}
+    yield "git.status", timed(col, f"git -C {here} --no-optional-locks status")
 
 
 def requests_of_status(col: Column, repository: str, options: str) -> int:
@@ -226,14 +240,14 @@ def make(load, col, here):
            "printf '#include <stdio.h>\\n#include \"all.h\"\\nint f%d(int x) { return printf(\"%%d\", x); }\\n' $i >f$i.c; "
            "done; printf 'CFLAGS = -O2 -MMD -fPIC\\nlib.so: $(patsubst %%.c,%%.o,$(wildcard *.c))\\n"
            "\\t$(CC) -shared -o $@ $^\\n' >Makefile; cc -shared -fPIC -o /tmp/warm.so f1.c; make --version")
-    yield "make", {"value": seconds_of(col, f"env -u MAKEFLAGS make -C {here} -j2 CC=cc")}
+    yield "make", timed(col, f"env -u MAKEFLAGS make -C {here} -j2 CC=cc")
 
 
 def sqlite(load, col, here):
     count = load.count(100)
     col.sh(f"mkdir {here}; sqlite3 {here}/db 'create table t(a integer primary key, b)'; "
            f"for i in $(seq {count}); do echo 'insert into t(b) values (randomblob(200));'; done >/tmp/inserts")
-    yield "sqlite", {"value": count / seconds_of(col, f"sqlite3 -bail {here}/db </tmp/inserts")}
+    yield "sqlite", timed(col, f"sqlite3 -bail {here}/db </tmp/inserts", count)
 
 
 @contextlib.contextmanager
@@ -259,8 +273,10 @@ def pgbench(load, col, _):
     if once(col, "postgres"):
         col.sh(f"cp -a {model} {data}")
     with postgres(load, col, data) as command:
+        clock = col.clock()
         output = col.sh(f"{command} -n -N -c 4 -T {load.count(1)} postgres")
-    yield "pgbench", {"value": float(re.search(r"tps = ([0-9.]+)", output)[1])}
+        used = cost(clock.lap(), int(re.search(r"actually processed: (\d+)", output)[1]))
+    yield "pgbench", {"value": float(re.search(r"tps = ([0-9.]+)", output)[1]), **used}
 
 
 def mariadb(load: Load, col: Column, _: str) -> Samples:
@@ -277,11 +293,13 @@ def mariadb(load: Load, col: Column, _: str) -> Samples:
                "--socket=/tmp/mariadb.sock --pid-file=/tmp/mariadb.pid")
     try:
         col.until(f"{tools}/bin/mariadb-admin {client} ping")
+        clock = col.clock()
         output = col.sh(f"{tools}/bin/mariadb-slap {client} --concurrency=4 --number-of-queries={count} "
                         "--create='create table t(a serial, b blob)' --query=\"insert into t(b) values (repeat('x', 200))\"")
+        used = cost(clock.lap(), count)
     finally:
         col.sh("pid=$(cat /tmp/mariadb.pid); kill $pid; while [ -e /proc/$pid/cwd ]; do sleep 0.1; done")
-    yield "mariadb", {"value": count / float(re.search(r"Average number of seconds.*: ([0-9.]+)", output)[1])}
+    yield "mariadb", {"value": count / float(re.search(r"Average number of seconds.*: ([0-9.]+)", output)[1]), **used}
 
 
 def longest_stall_ms(load: Load, col: Cfs, here: str, is_silent: bool) -> float:
@@ -323,10 +341,10 @@ def pair(load, col, here, ours, theirs):
         os.mkfifo(fifo)
     col.sh(f"mkdir -p {here}")
     with beside(col, OTHER, f"exec 4<{there} 3>{back}; {load.command(here, PLENTY, theirs)}") as output:
-        result = col.sh(f"exec 3>{there} 4<{back}; {load.command(here, load.count(10000), ours, 1, IO_SECONDS)}")
+        result = load.bench(col, here, load.count(10000), ours, 1, IO_SECONDS, first=f"exec 3>{there} 4<{back}")
     if "count" not in output[0]:
         raise subprocess.CalledProcessError(1, theirs, stderr=f"{theirs} failed on {OTHER}")
-    return json.loads(result)[ours], json.loads(output[0])[theirs]
+    return result[ours], json.loads(output[0])[theirs]
 
 
 def two(load, col, here):
@@ -336,7 +354,8 @@ def two(load, col, here):
     if not col.is_shared:
         return
     if load.wants("two.turns"):
-        yield "two.turns", sample(pair(load, col, f"{here}/turns", "turns", "obey")[0], 2)
+        turns = sample(pair(load, col, f"{here}/turns", "turns", "obey")[0], 2)  # A step has a create on each node.
+        yield "two.turns", dict(turns, cpu_us=turns["cpu_us"] / 2, busiest_us=turns["busiest_us"] / 2)
     if load.wants("two.writer", "two.looker"):
         writer, looker = pair(load, col, f"{here}/look", "create_4k", "look")
         yield "two.writer", sample(writer)

@@ -49,11 +49,6 @@ def usage(pids):
             "memory_mb": sum(number(proc(pid, "status"), "RssAnon") for pid in every) * 1024 / MB}
 
 
-def await_health(lab):
-    lab.node("node1", "sh", "-c", "for i in $(seq 3000); do cfs status --check >/dev/null && exit; sleep 0.2; done; exit 1",
-             timeout=900)
-
-
 def await_rest(pids):
     """Compactions and the return of delegations belong to the step before."""
     for _ in range(60):
@@ -86,7 +81,7 @@ def measure_scale(build, scale):
             lab.node("node1", "cfs", "fs", "create", name, "--at", f"/cluster/{name}", "--server", "node1", "--spread", spread)
         lab.node("node1", "cfs", "fs", "set", "spread", "spread-after=1s")
         lab.node("node1", "cfs", "fs", "move", "root", "node1")
-        await_health(lab)
+        lab.await_health()
         costs = {}
         for state, step in ("fresh", "build"), ("churned", "churn"):
             say(f"size {scale}, {state}")
@@ -140,7 +135,7 @@ def return_after(lab, name, *fault):
     in_node(lab, "node2", "change_for_returns", name)
     received = traffic(daemons(lab, "node3")[0])[0]
     lab("start", "node3", timeout=600)
-    await_health(lab)
+    lab.await_health()
     pid, = daemons(lab, "node3", ["cfsd"])
     return (traffic(pid)[0] - received) / CHANGE, 100 * number(proc(pid, "io"), "read_bytes") / BYTES
 
@@ -149,7 +144,7 @@ def measure_returns(build):
     with Lab(build, os.environ.get("CFS_LAB", "growth"), options=["--disk", "ext4:8G"]) as lab:
         lab.node("node1", "cfs", "fs", "move", "root", "node1")
         in_node(lab, "node2", "fill_for_returns")
-        await_health(lab)
+        lab.await_health()
         say("waiting until the replicas have synced all files")
         time.sleep(65)
         received, _ = return_after(lab, "killed", "kill", "node3", "cfsd")
@@ -190,7 +185,7 @@ def measure_space(build):
             time.sleep(1)
         else:
             sys.exit(f"the cluster has not made {VOLUMES} data volumes")
-        await_health(lab)
+        lab.await_health()
         in_node(lab, "node2", "write", "/cluster/image", SPREAD_BYTES)
         lab.node("node2", "cfs", "sync")
         time.sleep(60)

@@ -21,7 +21,7 @@ on node1 cfs fs set root spread=on spread-after=1s
 minio_add_tier cold --grace 0 --cold-after 1s
 
 step "a file goes to the tier"
-on node1 sh -ec 'head -c 17M /dev/urandom >/tmp/image; cp /tmp/image /cluster/image; cfs sync'
+on node1 sh -ec 'head -c 17M /dev/urandom >/tmp/image; dd if=/tmp/image of=/cluster/image bs=1M status=none; cfs sync'
 eventually 90 "the data is cold" tier_holds 16 0
 
 step "seven eighths of each MiB are punched out"

@@ -107,9 +107,13 @@ stop_holding
 
 step "the director is the cluster's leader too"
 eventually 10 "the cluster has settled" is_settled web
-service set web --directors "$(leader)"
-eventually 3 "the leader directs" shows web director "$(leader)"
-service set web --directors node1,node2,node3
+# The leader may pass the lead on meanwhile.
+make_leader_direct()
+{
+	service set web --directors "$({ leader; printf '%s\n' "${nodes[@]}"; } | awk '!seen[$0]++' | paste -sd,)"
+	shows web director "$(leader)"
+}
+eventually 3 "the leader directs" make_leader_direct
 fail_over web "$vip" lose_power no
 time_bound "the longest wait when the director and leader dies, in ms" "$wait_ms" 1500
 

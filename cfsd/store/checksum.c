@@ -9,8 +9,6 @@
 #include <inttypes.h>
 #include <string.h>
 #include <sys/param.h>
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #include "cfsd/store/checksum_flip.h"
 #include "common/bytes.h"
@@ -23,18 +21,9 @@ enum { DOUBT_BATCH_BYTES = 1 << 20 };
 
 #define KEY_ROW(ino, chunk) meta_key_add(KEY_LOCAL(KIND_ROW, ino), chunk, 8)
 
-static uint64_t hash_block(const void *block)
-{
-#ifdef __x86_64__
-	if (__builtin_cpu_supports("avx2"))
-		return hash_avx2(block, BLOCK_SIZE);
-#endif
-	return XXH3_64bits(block, BLOCK_SIZE);
-}
-
 uint64_t checksum_of(const void *block)
 {
-	uint64_t sum = hash_block(block);
+	uint64_t sum = hash_fastest(block, BLOCK_SIZE);
 
 	return checksum_is_real(sum) ? sum : ~sum;
 }

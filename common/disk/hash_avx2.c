@@ -6,9 +6,6 @@
 
 #include "common/disk/hash_avx2.h"
 
-#define XXH_INLINE_ALL
-#include <xxhash.h>
-
 uint64_t hash_avx2(const void *bytes, size_t len)
 {
 	return XXH3_64bits(bytes, len);

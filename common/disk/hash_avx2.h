@@ -5,8 +5,20 @@
 
 #include <stddef.h>
 #include <stdint.h>
+#define XXH_INLINE_ALL
+#include <xxhash.h>
 
 /* On x86-64 the processor must have AVX2. */
 uint64_t hash_avx2(const void *bytes, size_t len);
+
+/* With AVX2 where the processor has it. */
+static inline uint64_t hash_fastest(const void *bytes, size_t len)
+{
+#ifdef __x86_64__
+	if (!__builtin_cpu_supports("avx2"))
+		return XXH3_64bits(bytes, len);
+#endif
+	return hash_avx2(bytes, len);
+}
 
 #endif

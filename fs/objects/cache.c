@@ -26,7 +26,8 @@ struct cached_part {
 	uint32_t off, len;
 	struct object_call *call;
 	int status;
-	uint8_t *bytes;
+	void *block;
+	const uint8_t *bytes; /* in the block */
 	bool is_read; /* up to its end */
 	uint64_t used_ms;
 	struct cached_part *prev, *next;
@@ -49,7 +50,7 @@ static void drop(struct object_cache *cache, struct cached_part *p)
 {
 	object_call_cancel(&p->call);
 	DL_DELETE(cache->parts, p);
-	free(p->bytes);
+	free(p->block);
 	free(p);
 }
 
@@ -124,11 +125,11 @@ static void fetched(void *ctx, int status, struct wire_blob data)
 					       object_hash(data.p, data.len) != p->object.hash)))
 		status = -EIO;
 	if (!status) {
-		p->bytes = malloc(data.len);
-		status = p->bytes ? 0 : -ENOMEM;
+		p->block = object_client_keep_result(p->cache->client, p->object.place, &data);
+		status = p->block ? 0 : -ENOMEM;
 	}
 	if (!status)
-		memcpy(p->bytes, data.p, data.len);
+		p->bytes = data.p;
 	p->status = status;
 	p->used_ms = uv_now(p->cache->timer.loop);
 	p->cache->arrived(p->cache->ctx);
@@ -163,18 +164,29 @@ static int fetch(struct object_cache *cache, uint32_t fs, const struct wire_obje
 	return p->status;
 }
 
-int object_cache_read(struct object_cache *cache, uint32_t fs, const struct wire_object_part *part,
-		      void *buf)
+int object_cache_borrow(struct object_cache *cache, uint32_t fs,
+			const struct wire_object_part *part, const void **ret_bytes)
 {
 	struct cached_part *p = find(cache, fs, part);
 
 	if (!p)
 		return fetch(cache, fs, part, UNREAD_BYTES, 0);
-	if (!p->status && buf) {
-		memcpy(buf, p->bytes + (part->object_off - p->off), part->len);
+	if (!p->status && ret_bytes) {
+		*ret_bytes = p->bytes + (part->object_off - p->off);
 		p->is_read |= part->object_off + part->len == p->off + p->len;
 	}
 	return p->status;
+}
+
+int object_cache_read(struct object_cache *cache, uint32_t fs, const struct wire_object_part *part,
+		      void *buf)
+{
+	const void *bytes = NULL;
+	const int r = object_cache_borrow(cache, fs, part, buf ? &bytes : NULL);
+
+	if (bytes)
+		memcpy(buf, bytes, part->len);
+	return r;
 }
 
 void object_cache_read_ahead(struct object_cache *cache, uint32_t fs,

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 #include <utlist.h>
 
 #include "cluster/client/peers.h"
@@ -283,6 +284,18 @@ int object_call(struct object_client *cl, const struct object_request *rq, objec
 		uv_timer_start(&cl->timer, on_timer, TICK_MS, TICK_MS);
 	begin_attempt(call);
 	return 0;
+}
+
+void *object_client_keep_result(struct object_client *cl, uint32_t place, struct wire_blob *result)
+{
+	void *copy;
+
+	if (!(place & PLACE_TIER))
+		return rpc_take_reply_block(cl->conf.rpc);
+	copy = malloc(result->len);
+	if (copy)
+		result->p = memcpy(copy, result->p, result->len);
+	return copy;
 }
 
 /* ---- nodes that die ---- */

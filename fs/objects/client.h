@@ -33,6 +33,11 @@ int object_call(struct object_client *cl, const struct object_request *rq, objec
 		void *ctx, struct object_call **handle);
 /* DONE is not called. The request may still take effect. *HANDLE may be NULL. */
 void object_call_cancel(struct object_call **handle);
+/*
+ * For an object_done with status 0, of a call to PLACE. *RESULT stays valid until the returned
+ * block is freed. NULL: no memory.
+ */
+void *object_client_keep_result(struct object_client *cl, uint32_t place, struct wire_blob *result);
 
 /* Asks for the free space of those disks of FS's volumes whose figures are older than AGE_MS. */
 void object_client_refresh(struct object_client *cl, const struct config_fs *fs, uint64_t age_ms);

@@ -7,8 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define XXH_INLINE_ALL
-#include <xxhash.h>
+#include "common/disk/hash_avx2.h"
 
 const struct object_sizes *object_sizes(void)
 {
@@ -25,7 +24,7 @@ const struct object_sizes *object_sizes(void)
 
 uint64_t object_hash(const void *bytes, size_t len)
 {
-	return XXH3_64bits(bytes, len);
+	return hash_fastest(bytes, len);
 }
 
 struct object_name object_name(uint32_t fs, const struct wire_object *o)

@@ -168,6 +168,26 @@ static int read_parts(const struct waiting_read *w, uint8_t *buf)
 	return result;
 }
 
+/* A read that lies in one part needs no copy. */
+static int assemble(const struct stream *s, const struct waiting_read *w, uint64_t end,
+		    const void **ret_bytes)
+{
+	struct request *rq = w->rq;
+	const uint64_t off = rq->msg.read.off;
+	int r;
+
+	if (w->nr_parts == 1 && w->parts->len == end - off)
+		return object_cache_borrow(rq->t->m->object_reads->cache, rq->t->fs, w->parts,
+					   ret_bytes);
+	if (!rq->buf)
+		rq->buf = malloc(rq->msg.read.len);
+	r = rq->buf ? read_parts(w, rq->buf) : -ENOMEM;
+	if (!r)
+		patches_apply(wire_blob_of(&s->patches), off, end, rq->buf);
+	*ret_bytes = rq->buf;
+	return r;
+}
+
 static void read_ahead(const struct stream *s, const struct request *rq)
 {
 	const uint64_t off = rq->msg.read.off, ahead = bytes_ahead(s, rq);
@@ -201,6 +221,7 @@ enum object_read_result object_read(struct request *rq, uint64_t change, uint64_
 	struct waiting_read w = { .rq = rq, .again = again }, *kept;
 	const uint64_t off = rq->msg.read.off;
 	struct stream *s = stream_of(rq);
+	const void *bytes = NULL;
 	uint64_t end;
 	int r = -ENODATA;
 
@@ -211,13 +232,9 @@ enum object_read_result object_read(struct request *rq, uint64_t change, uint64_
 	end = MIN(off + rq->msg.read.len, s->size);
 	if (cut_parts(s, off, end, &w)) {
 		read_ahead(s, rq);
-		if (!rq->buf)
-			rq->buf = malloc(rq->msg.read.len);
-		r = rq->buf ? read_parts(&w, rq->buf) : -ENOMEM;
+		r = assemble(s, &w, end, &bytes);
 		if (r < 0)
 			rq->object_rounds++;
-		else
-			patches_apply(wire_blob_of(&s->patches), off, end, rq->buf);
 	}
 	kept = r == -EREMOTE ? malloc(sizeof(*kept)) : NULL;
 	if (kept) {
@@ -229,7 +246,7 @@ enum object_read_result object_read(struct request *rq, uint64_t change, uint64_
 	/* The object may have moved. */
 	if (r < 0 && r != -ENODATA)
 		s->nr_parts = 0;
-	*ret_data = (struct wire_blob){ rq->buf, (uint32_t)(end - off) };
+	*ret_data = (struct wire_blob){ bytes, (uint32_t)(end - off) };
 	return r < 0 ? OBJECT_READ_UNKNOWN : OBJECT_READ_DONE;
 }
 

@@ -23,7 +23,7 @@ void object_read_learn(struct request *rq, const struct msg_read_rep *rep);
 enum object_read_result {
 	OBJECT_READ_UNKNOWN, /* The primary has to be asked. */
 	OBJECT_READ_WAITS, /* AGAIN is called later. */
-	OBJECT_READ_DONE, /* *ret_data borrows from the request. */
+	OBJECT_READ_DONE, /* *ret_data is valid until the next read. */
 };
 
 /* Reads by the parts that are known of the file at this change count and ctime. */

@@ -542,6 +542,11 @@ void **rpc_conn_message_block(struct rpc_conn *conn)
 	return &conn->message_block;
 }
 
+void *rpc_take_reply_block(struct rpc *rpc)
+{
+	return TAKE_PTR(rpc->reply_block);
+}
+
 void rpc_received(struct rpc_conn *conn, struct frame *frame)
 {
 	if (frame->h.version != WIRE_VERSION) {
@@ -552,7 +557,9 @@ void rpc_received(struct rpc_conn *conn, struct frame *frame)
 		received_request(conn, frame);
 		return;
 	} else if (frame->h.kind == FRAME_REPLY) {
+		conn->rpc->reply_block = frame;
 		received_reply(conn, frame);
+		frame = TAKE_PTR(conn->rpc->reply_block);
 	} else {
 		conn->message_block = frame;
 		received_oneway(conn, frame);

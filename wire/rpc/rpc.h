@@ -206,5 +206,7 @@ void rpc_req_again(struct rpc_req *rq);
 struct rpc_conn *rpc_req_conn(const struct rpc_req *rq); /* NULL when it went away meanwhile */
 /* For the handler of a one-way message: the malloc'ed block that the message points into. To keep it, leave NULL in its place. */
 void **rpc_conn_message_block(struct rpc_conn *conn);
+/* For an rpc_done with status 0: the malloc'ed block that the reply points into. The caller frees it. */
+void *rpc_take_reply_block(struct rpc *rpc);
 
 #endif

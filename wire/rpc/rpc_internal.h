@@ -82,6 +82,7 @@ struct rpc_rdma {
 };
 
 struct rpc {
+	void *reply_block; /* the frame of the reply that is being handled */
 	uv_loop_t *loop;
 	struct rpc_self self;
 	struct transport *transport;

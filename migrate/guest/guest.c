@@ -29,9 +29,11 @@
 #include "migrate/guest/context.h"
 #include "migrate/guest/jobctl.h"
 #include "migrate/guest/guest.h"
+#include "migrate/job/file_report.h"
 #include "migrate/net/job_link.h"
 #include "migrate/process/cgroup.h"
 #include "migrate/guest/confinement.h"
+#include "migrate/process/held.h"
 #include "migrate/process/limits_v1.h"
 #include "migrate/process/limits.h"
 #include "migrate/process/tree.h"
@@ -42,6 +44,7 @@ static void guest_free(struct guest *g)
 	LL_DELETE(g->svc->guests, g);
 	jobctl_free(g->jc);
 	cleanup_close_p(&g->layers);
+	cleanup_close_p(&g->caller_lock);
 	job_release(&g->job);
 	free(g);
 }
@@ -77,7 +80,7 @@ static struct guest *guest_new(struct service *svc, const char *id, uint32_t mov
 	if (!g)
 		return NULL;
 	g->svc = svc;
-	g->layers = -1;
+	g->layers = g->caller_lock = -1;
 	g->job.moves = moves;
 	snprintf(g->job.id, sizeof(g->job.id), "%s", id);
 	snprintf(g->sock, sizeof(g->sock), "%s/%s@%u.sock", svc->jobs_dir, id, moves);
@@ -113,6 +116,8 @@ bool guest_bind(struct guest *g, struct tree_proc caller, char ret_reason[REASON
 	int r = caller.pid ? confinement_copy(caller.pid, g->job.root) : 0;
 
 	g->caller = caller;
+	if (caller.pid)
+		g->caller_lock = held_dup(&(struct held){ .pid = caller.pid, .fd = FILE_REPORT_LOCK_FD });
 	/* Another process may have got that pid. */
 	if (!r && guest_has_lost_caller(g))
 		r = -ESRCH;

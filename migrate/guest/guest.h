@@ -39,6 +39,7 @@ struct guest {
 	char sock[256];
 	char cgroup[CGROUP_PATH_MAX]; /* of its processes; "": they are with ours */
 	struct tree_proc caller; /* of guest_bind(); pid 0: none */
+	int caller_lock; /* a copy of its FILE_REPORT_LOCK_FD; negative: none */
 	struct jobctl *jc; /* NULL when it is gone */
 	struct target *target; /* while it is being received */
 	uint64_t last_move; /* that brought it here */
@@ -64,7 +65,7 @@ struct guest_events {
 
 /*
  * Before G has processes: they will share the cgroups and processors of CALLER, and end with it.
- * Does nothing for pid 0. False if that fails.
+ * G keeps the caller's lock until they are gone. Does nothing for pid 0. False if that fails.
  */
 bool guest_bind(struct guest *g, struct tree_proc caller, char ret_reason[REASON_MAX]);
 bool guest_has_lost_caller(const struct guest *g);

@@ -11,6 +11,8 @@
 enum {
 	/* The descriptor at which the job's stub has a stream socket to the supervisor. */
 	FILE_REPORT_FD = 63,
+	/* At this one it has a socket that keeps the job's directory locked until it is closed. */
+	FILE_REPORT_LOCK_FD = 62,
 	/* The supervisor sends this byte, which is no answer, for a SIGTERM to the job's group. */
 	FILE_REPORT_TERMINATE = 255,
 	/* This byte comes with one of the job's output files. Opening that then has to wait. */

@@ -688,6 +688,15 @@ static void take_answer(struct load *l, int status, const void *rep)
 		refuse(l, -EOPNOTSUPP, "%s: %.900s", node, l->type == MSG_move_begin ? b->reason : l->type == MSG_move_file ? f->reason : v->reason);
 }
 
+/* A job that ends with its caller must not begin to run after that has died. */
+static void check_caller(struct load *l)
+{
+	const struct guest *g = guest_by_id(l->svc, l->job);
+
+	if (g && guest_has_lost_caller(g))
+		refuse(l, -ESRCH, "the command that asked for the restart has ended");
+}
+
 static void answered(void *ctx, int status, const void *rep)
 {
 	struct load *l = ctx;
@@ -715,6 +724,7 @@ static void answered(void *ctx, int status, const void *rep)
 		return;
 	}
 	take_answer(l, status, rep);
+	check_caller(l);
 	if (l->error)
 		decide(l, false);
 	else if (l->type == MSG_move_restore && l->vm_files.nr)

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -17,6 +18,7 @@
 #include "common/file.h"
 #include "common/file_tree.h"
 #include "common/text_file.h"
+#include "common/unix.h"
 #include "migrate/client/order.h"
 #include "migrate/client/run_spec.h"
 #include "migrate/job/spec.h"
@@ -132,6 +134,24 @@ static void tell_start(void *pipe_end, uint32_t cpid)
 		_exit(EXIT_LOST);
 }
 
+/*
+ * The next run must wait until this one's job is gone, also after a SIGKILL, so cfs-migrated shares
+ * the lock. It gets the lock in the queue of a socket, because closing a file in CFS can block.
+ */
+static int offer_lock(const struct resume_dir *d)
+{
+	_cleanup_close_ int sender = -1, holder = -1;
+	int ends[2];
+
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends))
+		return -errno;
+	sender = ends[0];
+	holder = ends[1];
+	if (dup3(holder, FILE_REPORT_LOCK_FD, O_CLOEXEC) < 0)
+		return -errno;
+	return unix_send_fds(sender, "", 1, &d->lock, 1);
+}
+
 static int become_stub(const struct resume_options *o, const struct resume_dir *d, int started)
 {
 	static struct run_spec spec;
@@ -150,9 +170,11 @@ static int become_stub(const struct resume_options *o, const struct resume_dir *
 					 .ctx = &started };
 	const bool ended_cleanly = resume_dir_take_clean_end(d);
 	static struct wire_writer kept;
-	const int r = checkpoint ? open_files_prepare(d, checkpoint, ended_cleanly, &kept) :
-				   describe(&spec, o->command, d);
+	int r = offer_lock(d);
 
+	if (!r)
+		r = checkpoint ? open_files_prepare(d, checkpoint, ended_cleanly, &kept) :
+				 describe(&spec, o->command, d);
 	if (r) {
 		print_error("cfs run: cannot prepare the job's files in %s: %s\n", d->path,
 			    strerror(-r));

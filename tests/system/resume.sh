@@ -84,6 +84,7 @@ for ending in true "mv all renamed"; do
 	must_be "the status" "$(interrupt node1 "$job" 'test -s all.out' TERM)" 143
 	user node2 "echo other >>all; rm all.out"
 	must_be "the status" "$(interrupt node2 "$job" 'test -s all.out' KILL)" 137
+	eventually 10 "no process is left" is_gone node2
 	must_be "the file" "$(user node1 'xargs <all')" "first other"
 	said=$(user node1 "touch last; cfs run 2>&1 $job; cat saved/cut/*/bytes; rm -rf saved last all all.out")
 	[[ $said == *"find their lines in"*other ]] || fail "it said: $said"
@@ -125,6 +126,20 @@ wait $!
 step "a checkpoint that cannot be restarted stays"
 must_fail "checkpoint stays" user node2 "echo >>saved/checkpoint/manifest; cfs run $job"
 user node2 "rm -r saved"
+
+step "the directory stays locked until the processes of a killed run are gone"
+job="--resume=held sh -c 'echo runs; exec sleep 1000' >held.out"
+interrupt node2 "$job" 'test -e kill' KILL >/dev/null &
+eventually 10 "it runs" user node1 "test -s held.out"
+migrated=$(on node2 pgrep -ox cfs-migrated)
+on node2 kill -STOP "$migrated"
+user node1 "touch kill"
+wait $!
+is_locked=$(user node1 "flock -w 1 held/cfs-resume.lock echo no || echo yes")
+on node2 kill -CONT "$migrated"
+must_be "whether it is locked" "$is_locked" yes
+user node1 "flock -w 30 held/cfs-resume.lock true"
+must_be "what is left of the job" "$(on node2 pgrep -fx 'sleep 1000' || true)" ""
 
 step "a job that cannot be saved says so, and runs on"
 said=$(user node1 "cfs run --resume=saved --every 1 sh -c 'exec 3>/proc/self/comm

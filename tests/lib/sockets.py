@@ -16,11 +16,13 @@ import random
 import select
 import socket
 import struct
+import sys
 import threading
 import time
 import traceback
 
 TIMEOUT = 120
+STOP_S = 80  # less than stop_peer waits, so that the verdict names the client
 PACE = 0.02
 CLOSED_PORT = 9
 stopping = False
@@ -34,7 +36,7 @@ def start(function, *args):
         except BaseException:
             os.write(1, f'FAIL {str(args[:2])[:200]} {traceback.format_exc()}'.encode())
             os._exit(1)
-    thread = threading.Thread(target=run, daemon=True)
+    thread = threading.Thread(target=run, name=str(args[:2])[:200] if function is run_client else None, daemon=True)
     thread.start()
     return thread
 
@@ -349,8 +351,13 @@ def main():
                 rounds.write(b'.')
             time.sleep(0.1)
     stopping = True
+    deadline = time.monotonic() + STOP_S
     for thread in threads:
-        thread.join()
+        thread.join(max(0, deadline - time.monotonic()))
+        if thread.is_alive():
+            stack = ''.join(traceback.format_stack(sys._current_frames()[thread.ident]))
+            os.write(1, f'FAIL {thread.name} does not end:\n{stack}'.encode())
+            os._exit(1)
     print('PASS', flush=True)
 
 

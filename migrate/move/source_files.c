@@ -326,7 +326,7 @@ static int take(void *ctx, const struct held *h)
 	case FILE_KERNEL:
 		what = file_name_hash(h->link);
 		if (f->now->uid)
-			refuse(f, h, "kernel-file", "only root can move a process that has this kernel file open");
+			refuse(f, h, "kernel-file", "only root can move a process that has this kernel file open: try again when it is closed");
 		break;
 	case FILE_PRIVATE:
 		what = h->kind == HELD_MAP && h->nlink > 1 && f->knows_linked ? file_linked_hash(h) : file_private_hash(h);

@@ -20,9 +20,10 @@ epoch() { says node1 'f["epoch"]'; }
 in_sync_after() { [[ $(says node1 "len(f['in_sync']) == $1 and f['epoch'] > $2" 2>/dev/null) == True ]]; }
 logged() { lab log "$1" | grep "$2" >/dev/null; } # NODE TEXT
 
-back_up() # NODE, whose cfsd stands still meanwhile
+back_up() # NODE, whose writers of the state directory stand still meanwhile
 {
-	on "$1" sh -ec 'pkill -STOP -x cfsd; rm -rf /tmp/backup; cp -a /var/lib/cfs /tmp/backup; pkill -CONT -x cfsd'
+	on "$1" sh -ec 'pids=$(pidof cfsd cfs-migrated mount.fuse.cfs); kill -STOP $pids
+		rm -rf /tmp/backup; cp -a /var/lib/cfs /tmp/backup; kill -CONT $pids'
 }
 restore() { on "$1" sh -ec 'rm -rf /var/lib/cfs/*; cp -a /tmp/backup/. /var/lib/cfs'; }
 # A snapshot of a disk keeps the birth times of files, so the node cannot recognize it.
@@ -71,7 +72,7 @@ logged "$victim" "fs/1 was restored or copied" || fail "$victim does not say so"
 step "a standby that was backed up after an orderly end, when the others have lost power"
 on node3 pkill -TERM -x cfsd
 eventually 60 "cfsd has ended" on node3 sh -c '! pgrep -x cfsd >/dev/null'
-on node3 sh -ec 'rm -rf /tmp/backup; cp -a /var/lib/cfs /tmp/backup'
+back_up node3
 before=$(epoch)
 lab start node3
 eventually 60 "three copies" in_sync_after 3 $((before - 1))

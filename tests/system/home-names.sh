@@ -143,6 +143,15 @@ step "a pid in a local file is found at once, even beyond the limits"
 hand_over /tmp/w 'stat -c %u /proc/$p' 1501 "${stranger[@]}"
 must_be "warnings" "$(errors)" ""
 
+step "also if the placeholder that waited for this pid is about to end"
+keeper=$(on node2 pgrep -ox cfs-pids)
+put 'until [ -e /tmp/w/late.pid ]; do sleep 0.05; done; read -r p </tmp/w/late.pid; stat -c %u /proc/$p 2>&1'
+on node2 kill -STOP "$keeper"
+on node1 "${stranger[@]}" sh -c 'cd /tmp/w; sleep 20 </dev/null >/dev/null 2>&1 & echo $! >late
+	sleep 1; mv late late.pid; sleep 1'
+on node2 kill -CONT "$keeper"
+must_be "the owner of the new process" "$(answer)" 1501
+
 step "a job is warned when its search misses processes"
 gives '[ $(pgrep -cu 1501) -lt 420 ] && echo fewer' fewer
 eventually 10 "the warning comes" has_warned "does not see all those of its home node"

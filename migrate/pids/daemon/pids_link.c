@@ -64,6 +64,7 @@ struct pids_question {
 	struct sock_link link;
 	struct pids_links *links;
 	pid_t job;
+	struct home_pids_question text;
 };
 
 struct watch {
@@ -389,15 +390,14 @@ static bool ask_for(struct pids_link *l, uint32_t pid, struct pids_question *q)
 	return pid > 1 && watch(l, &one, pid, q);
 }
 
-static void on_question(void *ctx, bool is_broken)
+static void decide_question(void *ctx, int error)
 {
 	struct pids_question *q = ctx;
 	struct pids_link *l = link_of(q->links, q->job);
-	struct home_pids_question text;
+	const struct home_pids_question text = q->text;
 
-	sock_link_stop_reading(&q->link);
-	if (is_broken || recv(q->link.fd, &text, sizeof(text), 0) != sizeof(text) || !l ||
-	    !l->is_restored)
+	(void)error;
+	if (!l)
 		answer_question(q, 0);
 	else if (is_in_job(l, text.pid))
 		answer_question(q, text.event == HOME_PIDS_PUBLISHES &&
@@ -406,6 +406,22 @@ static void on_question(void *ctx, bool is_broken)
 					   0);
 	else if (text.event != HOME_PIDS_LEARNS || !ask_for(l, text.pid, q))
 		answer_question(q, 0);
+}
+
+/* Until cfs-pids has the newest table, a placeholder that it lacks looks like the job's process. */
+static void on_question(void *ctx, bool is_broken)
+{
+	struct pids_question *q = ctx;
+	struct pids_link *l = link_of(q->links, q->job);
+
+	sock_link_stop_reading(&q->link);
+	if (is_broken || recv(q->link.fd, &q->text, sizeof(q->text), 0) != sizeof(q->text) || !l ||
+	    !l->is_restored)
+		answer_question(q, 0);
+	else if (is_in_job(l, q->text.pid))
+		await_serial(l, l->serial, decide_question, q);
+	else
+		decide_question(q, 0);
 }
 
 static void on_connection(void *ctx, bool is_broken)

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -34,6 +35,7 @@
 #include "migrate/process/cgroup.h"
 #include "migrate/guest/confinement.h"
 #include "migrate/process/held.h"
+#include "migrate/process/rights.h"
 #include "migrate/process/limits_v1.h"
 #include "migrate/process/limits.h"
 #include "migrate/process/tree.h"
@@ -111,13 +113,26 @@ bool guest_has_lost_caller(const struct guest *g)
 	return g->caller.pid && (tree_proc_read(g->caller.pid, &now) || now.start != g->caller.start || now.state == 'Z');
 }
 
+/* Root must not keep a file that can block, or write to a socket that leads to somebody else. */
+int guest_caller_socket(const struct guest *g, int fd)
+{
+	const pid_t stub = g->caller.pid;
+	_cleanup_close_ int sock = stub ? held_dup(&(struct held){ .pid = stub, .fd = fd }) : -1;
+	struct ucred peer;
+
+	if (getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){ sizeof(peer) }) ||
+	    (peer.pid != stub && peer.pid != tree_parent(stub)) || peer.uid != rights_owner(stub))
+		return -1;
+	return TAKE_FD(sock);
+}
+
 bool guest_bind(struct guest *g, struct tree_proc caller, char ret_reason[REASON_MAX])
 {
 	int r = caller.pid ? confinement_copy(caller.pid, g->job.root) : 0;
 
 	g->caller = caller;
 	if (caller.pid)
-		g->caller_lock = held_dup(&(struct held){ .pid = caller.pid, .fd = FILE_REPORT_LOCK_FD });
+		g->caller_lock = guest_caller_socket(g, FILE_REPORT_LOCK_FD);
 	/* Another process may have got that pid. */
 	if (!r && guest_has_lost_caller(g))
 		r = -ESRCH;

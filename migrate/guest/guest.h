@@ -69,6 +69,8 @@ struct guest_events {
  */
 bool guest_bind(struct guest *g, struct tree_proc caller, char ret_reason[REASON_MAX]);
 bool guest_has_lost_caller(const struct guest *g);
+/* A copy of the caller's socket FD. -1 if it has none, as with an older supervisor. */
+int guest_caller_socket(const struct guest *g, int fd);
 
 /* Starts a cfs-job for job ID (HOME: where the job was started; MOVES so far). The guest is in
  * svc->guests. It gets the mounts of CALLER, unless that is 0. 0 or -errno. */

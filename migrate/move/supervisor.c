@@ -4,33 +4,19 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/socket.h>
 
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "migrate/job/file_report.h"
 #include "migrate/move/source_internal.h"
 #include "migrate/move/written.h"
-#include "migrate/process/rights.h"
-
-/* An older supervisor has no socket. Root must not write to one that leads to somebody else. */
-static int take_socket(pid_t stub)
-{
-	_cleanup_close_ int sock = held_dup(&(struct held){ .pid = stub, .fd = FILE_REPORT_FD });
-	struct ucred peer;
-
-	if (getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){ sizeof(peer) }) ||
-	    peer.pid != tree_parent(stub) || peer.uid != rights_owner(stub))
-		return -1;
-	return TAKE_FD(sock);
-}
 
 void supervisor_watch(const struct guest *g)
 {
 	const union job_args args = {
 		.keeps_no_list = g->job.moves || g->svc->config->level >= FILE_REPORT_LOCAL_LEVEL
 	};
-	_cleanup_close_ int sock = g->caller.pid ? take_socket(g->caller.pid) : -1;
+	_cleanup_close_ int sock = guest_caller_socket(g, FILE_REPORT_FD);
 
 	if (sock >= 0)
 		guest_ask(g, JOB_SUPERVISOR, &args, sock, NULL, NULL);

@@ -79,6 +79,17 @@ bool resume_dir_take_clean_end(const struct resume_dir *d)
 	return !unlinkat(d->fd, "clean-end", 0);
 }
 
+void resume_dir_mark_lost_step(const struct resume_dir *d)
+{
+	mknodat(d->fd, "lost-step", S_IFREG | 0600, 0);
+	fsync(d->fd);
+}
+
+bool resume_dir_has_lost_step(const struct resume_dir *d)
+{
+	return has(d, "lost-step");
+}
+
 void resume_dir_discard_checkpoints(const struct resume_dir *d)
 {
 	discard(d, "previous");
@@ -91,7 +102,8 @@ void resume_dir_start_over(struct resume_dir *d)
 	static const char *const files[] = { "finished", "clean-end",	"outputs", "sizes",
 					     "stdin",	 "stdin.file",	"stdout",  "stdout.sent",
 					     "stderr",	 "stderr.sent", "cfs-job", "slurm_script",
-					     "cfs-bin",	 "cfs-made",	"cfs-old", "cfs-dirs" };
+					     "cfs-bin",	 "cfs-made",	"cfs-old", "cfs-dirs",
+					     "lost-step" };
 
 	d->was_used = false;
 	resume_dir_discard_checkpoints(d);

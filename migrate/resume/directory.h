@@ -40,6 +40,9 @@ void resume_dir_discard_partial(const struct resume_dir *d);
 int resume_dir_commit(const struct resume_dir *d, struct timespec begun, bool is_last);
 /* True, once, if the run before this one did nothing after its checkpoint. */
 bool resume_dir_take_clean_end(const struct resume_dir *d);
+/* The script may have run on without a step's result, so no run may continue it. */
+void resume_dir_mark_lost_step(const struct resume_dir *d);
+bool resume_dir_has_lost_step(const struct resume_dir *d);
 void resume_dir_discard_checkpoints(const struct resume_dir *d);
 /* Removes all that earlier runs of the command have left. */
 void resume_dir_start_over(struct resume_dir *d);

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -115,8 +116,8 @@ int real_step_run(const char *dir, char **argv)
 
 	if (!dir)
 		return execute(argv);
-	lock = open(PATH_JOIN(dir, LOCK_FILE), O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
-	if (lock < 0 || flock(lock, LOCK_SH))
+	lock = open(PATH_JOIN(dir, LOCK_FILE), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
+	if (lock < 0 || flock(lock, LOCK_SH) || write(lock, "\n", 1) != 1)
 		return fail(*argv);
 	owner = identity_owner(dir);
 	update_environment(&owner);
@@ -130,4 +131,11 @@ bool real_step_is_running(const char *dir)
 	_cleanup_close_ int lock = open(PATH_JOIN(dir, LOCK_FILE), O_RDONLY | O_CLOEXEC);
 
 	return lock >= 0 && flock(lock, LOCK_EX | LOCK_NB);
+}
+
+uint64_t real_step_count(const char *dir)
+{
+	struct stat st;
+
+	return stat(PATH_JOIN(dir, LOCK_FILE), &st) ? 0 : (uint64_t)st.st_size;
 }

@@ -7,6 +7,7 @@
 #define CFS_MIGRATE_RESUME_REAL_STEP_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 /*
  * Runs Slurm's program of the name ARGV[0], and returns its exit status. DIR is the job's
@@ -15,5 +16,7 @@
 int real_step_run(const char *dir, char **argv);
 /* Is a process of the job in real_step_run()? */
 bool real_step_is_running(const char *dir);
+/* How many times has the job been in real_step_run(), in all its runs? */
+uint64_t real_step_count(const char *dir);
 
 #endif

@@ -46,6 +46,9 @@ enum {
 	REACTION_MS = 900000, /* A script that requeues itself after a signal does so this soon. */
 };
 
+#define DIRECT_STEP_REMEDY \
+	"call srun without a path, and keep $CFS_RESUME_DIR/cfs-bin first in PATH"
+
 struct run {
 	const struct resume_options *options;
 	char *files;
@@ -76,7 +79,9 @@ struct run {
 	uint64_t ask_ms;
 	unsigned nr_unanswered;
 	bool is_limit_handled;
-	bool has_lost_step; /* Slurm has killed a real step, and the script has gone on. */
+	bool has_lost_step; /* The script may have gone on without the result of a step. */
+	bool has_warned_of_step;
+	uint64_t nr_real_steps; /* of real_step_count(), when the last srun ended */
 	long warning_s; /* of batch_warning_seconds() */
 	int slurm_signal; /* Slurm has sent it to a whole script, which has not got it yet */
 	uint64_t signalled_ms; /* when the script last got such a signal; 0: never */
@@ -172,15 +177,37 @@ static uint64_t script_began_ns(const struct run *r)
 	return r->script_word ? 0 : r->slurm.began_ns;
 }
 
-/* A script that calls Slurm's srun by its path gets past real_step_run(). */
+/* The report of an srun that real_step_run() has started may come after that has returned. */
+static bool has_ended_direct_step(struct run *r)
+{
+	const uint64_t nr_before = r->nr_real_steps;
+
+	if (!r->watch.has_ended_step || !r->script_word)
+		return false;
+	r->watch.has_ended_step = false;
+	r->nr_real_steps = real_step_count(r->dir.path);
+	return r->nr_real_steps == nr_before && !real_step_is_running(r->dir.path);
+}
+
+/*
+ * A script that calls Slurm's srun by its path gets past real_step_run(). So it runs on when Slurm
+ * kills the step, and after a restart that srun has the nodes and the job id of the first run.
+ */
 static void check_ended_step(struct run *r)
 {
-	if (r->watch.has_ended_step && r->script_word && !real_step_is_running(r->dir.path)) {
-		const struct slurm_state state = slurm_ask(&r->slurm);
+	struct slurm_state state;
 
-		r->has_lost_step |= slurm_is_interrupting(&state);
-	}
-	r->watch.has_ended_step = false;
+	if (!has_ended_direct_step(r) || r->has_lost_step)
+		return;
+	state = slurm_ask(&r->slurm);
+	r->has_lost_step = !r->is_fresh || slurm_is_interrupting(&state);
+	if (r->has_lost_step)
+		resume_dir_mark_lost_step(&r->dir);
+	else if (!r->has_warned_of_step)
+		print_error(
+			"cfs run: warning: the job has called Slurm's srun directly, which would "
+			"stop it after a restart: " DIRECT_STEP_REMEDY "\n");
+	r->has_warned_of_step = true;
 }
 
 static void serve_files(struct run *r)
@@ -459,6 +486,16 @@ static int stop_for_changed_file(struct run *r)
 	return refuse_to_continue(r);
 }
 
+static int stop_for_lost_step(struct run *r)
+{
+	if (r->has_run)
+		kill_job(r);
+	print_error("cfs run: the job is stopped, because it may have run on without the result of "
+		    "a step: " DIRECT_STEP_REMEDY ". Then remove %s and submit it again\n",
+		    r->dir.path);
+	return EXIT_LOST;
+}
+
 /* A whole batch script gets the signal that Slurm would send it, so that its traps run. */
 static void cancel_job(struct run *r)
 {
@@ -519,9 +556,10 @@ static int obey_signal(struct run *r)
 		return suspend(r);
 	if (r->watch.reopened)
 		return stop_for_changed_file(r);
+	if (r->has_lost_step)
+		return stop_for_lost_step(r);
 	/* The loss of its files may have ended the job. */
-	if (r->stub || !WIFEXITED(r->status) || r->has_lost_step ||
-	    file_watch_has_lost_tmp(&r->watch))
+	if (r->stub || !WIFEXITED(r->status) || file_watch_has_lost_tmp(&r->watch))
 		return suspend(r);
 	return finish(r);
 }
@@ -547,7 +585,7 @@ static int supervise(struct run *r)
 	if (r->watch.reopened)
 		return stop_for_changed_file(r);
 	if (r->has_lost_step)
-		return suspend(r);
+		return stop_for_lost_step(r);
 	return r->end_signal ? obey_signal(r) : finish(r);
 }
 
@@ -693,6 +731,9 @@ int resume_run(const struct resume_options *options)
 			resume_dir_remove(&r.dir);
 		return EXIT_LOST;
 	}
+	if (resume_dir_has_lost_step(&r.dir))
+		return stop_for_lost_step(&r);
+	r.nr_real_steps = real_step_count(r.dir.path);
 	reports = file_watch_open(&r.watch, &r.dir);
 	if (reports >= 0 && !restore_files(&r))
 		return refuse_to_continue(&r);

@@ -55,7 +55,8 @@ slurm node1 scontrol update PartitionName=normal GraceTime=5
 TWO_TASKS="echo start >>result; until [ -e \$CFS_RESUME_DIR/checkpoint ]; do sleep 0.5; done
 	srun -n 2 sh -c 'trap \"exit 0\" TERM; $PAUSE; echo whole >part.\$SLURM_PROCID'"
 submit requeued 3 "$TWO_TASKS; sleep 5; cat part.* >>result" --ntasks 2 --nodelist node1
-submit direct 3 "${TWO_TASKS/srun/$SLURM/usr/bin/srun}; sleep 5; cat part.* >>result" --ntasks 2 --nodelist node1
+submit direct 3 "${TWO_TASKS/srun/$SLURM/usr/bin/srun}; cat part.* >>result" --ntasks 2 --nodelist node1
+submit direct-later 1h "$SLURM/usr/bin/srun true; $PAUSE; $SLURM/usr/bin/srun touch result" --nodelist node1
 submit preempted 3 "$TWO_TASKS; cat part.* >>result" --ntasks 2 --nodelist node2
 submit warned 1h "#SBATCH --time=60 --signal=B:USR1@3600
 	trap 'echo warned >>result' USR1; $PAUSE; echo end >>result" --nodelist node1
@@ -78,12 +79,20 @@ submit parts 1h "#SBATCH --ntasks=1 --nodelist=node3
 	srun echo a : echo b | sort >result; $PAUSE"
 
 step "a step that Slurm has killed runs again"
-for name in requeued direct preempted signalled; do eventually 90 "$name waits" has $name/waits; done
-as_ada scontrol requeuehold "${jobs[requeued]},${jobs[direct]}"
+for name in requeued direct direct-later preempted signalled; do eventually 90 "$name waits" has $name/waits; done
+as_ada scontrol requeuehold "${jobs[requeued]},${jobs[direct]},${jobs[direct-later]}"
 as_ada scancel --batch --signal USR1 "${jobs[signalled]}"
 as_ada srun --quiet --partition urgent --nodelist node2 --cpus-per-task 8 touch preempted/go
-for name in requeued direct signalled; do restart $name; done
-for name in requeued direct preempted; do must_give $name "start whole whole"; done
+for name in requeued direct direct-later signalled; do restart $name; done
+for name in requeued preempted; do must_give $name "start whole whole"; done
+
+step "a script that calls Slurm's srun by its path is stopped if it may lack a step's result"
+for name in direct direct-later; do
+	eventually 150 "$name has failed" is_in_state $name FAILED
+	as_ada grep -q "run on without the result of a step" $name/said || fail "$name does not say why"
+done
+must_be "its warnings" "$(as_ada grep -c 'warning: .*srun directly' direct-later/said)" 1
+must_be "other warnings" "$(as_ada sh -c 'cat requeued/said preempted/said tasks/said' | grep -c 'srun directly' || :)" 0
 
 step "a script that requeues itself after a signal starts over"
 must_give signalled "start start whole"

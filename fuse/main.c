@@ -26,6 +26,7 @@
 #include "common/escape.h"
 #include "common/log.h"
 #include "common/mounts.h"
+#include "fs/objects/transfer.h"
 #include "fuse/kernel/attach.h"
 #include "fuse/request/await.h"
 #include "fuse/kernel/blkdev.h"
@@ -296,6 +297,7 @@ static int run_daemon(struct program *p, const char *held)
 	/* With -s a daemon of 19acdda could take over, which would ignore `longcache` and not wait for the kernel's timeouts. */
 	struct mount_conf conf = { .self = &self, .tls = p->tls, .config = p->config, .name = name, .dir = p->dir,
 				   .state_dir = state_dir_choose(p->options.state_dir),
+				   .nr_transfer_threads = TRANSFER_THREADS_MAX,
 				   .soft_ms = p->options.soft_ms, .ack_copies = p->options.ack_copies,
 				   .wants_acls = wants_acls(p), .inode32 = p->options.inode32, .is_snapshot = *p->options.snapshot,
 				   .relatime = options_update_atime(&p->options), .diratime = !(p->options.flags & MS_NODIRATIME),

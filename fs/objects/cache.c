@@ -26,6 +26,7 @@ struct cached_part {
 	uint32_t off, len;
 	struct object_call *call;
 	int status;
+	uint64_t hash; /* of a whole object */
 	void *block;
 	const uint8_t *bytes; /* in the block */
 	bool is_read; /* up to its end */
@@ -121,8 +122,8 @@ static void fetched(void *ctx, int status, struct wire_blob data)
 {
 	struct cached_part *p = ctx;
 
-	if (!status && (data.len != p->len || (p->len == p->object.size &&
-					       object_hash(data.p, data.len) != p->object.hash)))
+	if (!status &&
+	    (data.len != p->len || (p->len == p->object.size && p->hash != p->object.hash)))
 		status = -EIO;
 	if (!status) {
 		p->block = object_client_keep_result(p->cache->client, p->object.place, &data);
@@ -139,7 +140,7 @@ static int fetch(struct object_cache *cache, uint32_t fs, const struct wire_obje
 		 size_t limit, uint64_t min_age_ms)
 {
 	const bool is_tier = part->object.place & PLACE_TIER;
-	const struct object_request rq = {
+	struct object_request rq = {
 		.verb = OBJECT_GET,
 		.place = part->object.place,
 		.name = object_name(fs, &part->object),
@@ -157,6 +158,8 @@ static int fetch(struct object_cache *cache, uint32_t fs, const struct wire_obje
 	*p = (struct cached_part){
 		.cache = cache, .fs = fs, .object = part->object, .off = rq.off, .len = rq.len
 	};
+	if (rq.len == part->object.size)
+		rq.ret_hash = &p->hash;
 	p->status = object_call(cache->client, &rq, fetched, p, &p->call) ?: -EREMOTE;
 	DL_APPEND(cache->parts, p);
 	if (!uv_is_active((uv_handle_t *)&cache->timer))

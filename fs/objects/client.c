@@ -6,25 +6,25 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "cluster/client/peers.h"
 #include "cluster/config/config_node.h"
 #include "cluster/config/times.h"
 #include "common/cleanup.h"
 
 enum {
 	TICK_MS = 100,
-	PING_MS = 300, /* TCP notices a dead machine only while it has something to send. */
-	ANSWER_MS = 20000,
 	PAUSE_MS = 1000,
 	QUESTIONS_MAX = 64, /* about space, in one tick */
 	CHOICE_AGE_MS = 500,
 };
 
-/* One request to one node or tier. It outlives a call that has given up on it. */
-struct attempt {
-	struct object_client *client;
+/* A request to a tier. It outlives a call that has given up on it. */
+struct tier_request {
 	struct object_call *call;
-	unsigned refs;
+};
+
+/* A question about the free space of a volume's disk on a node. */
+struct space_question {
+	struct object_client *client;
 	uint32_t node, volume;
 };
 
@@ -34,9 +34,11 @@ struct object_call {
 	object_done done;
 	void *ctx;
 	struct object_call **handle;
-	struct attempt *attempt; /* NULL: the timer makes the next one, or ends the call */
-	bool is_sent, was_up;
-	uint64_t pinged_ms;
+	/* Without either of these, the timer makes the next attempt or ends the call. */
+	struct transfer *transfer;
+	struct tier_request *tier_request;
+	uint32_t node; /* of the transfer */
+	bool was_up;
 	uint32_t tried; /* a bit for each member */
 	size_t nr_damaged;
 	int error; /* that ends it */
@@ -47,7 +49,8 @@ struct object_call {
 
 struct object_client {
 	struct object_client_conf conf;
-	struct peers *peers;
+	struct transfers *transfers;
+	void **result_block; /* while an object_done has the result of a transfer */
 	void *tiers;
 	struct volume_space space;
 	struct object_call *calls;
@@ -75,10 +78,9 @@ static const struct config *config_of(const struct object_client *cl)
 
 /* ---- attempts ---- */
 
-static void attempt_unref(struct attempt *a)
+static bool has_attempt(const struct object_call *call)
 {
-	if (!--a->refs)
-		free(a);
+	return call->transfer || call->tier_request;
 }
 
 /* A volume's primary sends a put on to all others. */
@@ -97,10 +99,10 @@ static void leave_attempt(struct object_call *call)
 {
 	count_load(call, false);
 	call->nr_loaded = 0;
-	call->is_sent = false;
-	if (call->attempt)
-		call->attempt->call = NULL;
-	call->attempt = NULL;
+	transfer_cancel(&call->transfer);
+	if (call->tier_request)
+		call->tier_request->call = NULL;
+	call->tier_request = NULL;
 }
 
 void object_call_cancel(struct object_call **handle)
@@ -139,94 +141,73 @@ static void fail_attempt(struct object_call *call, int err)
 
 static void lose_node(struct object_call *call)
 {
-	struct space_node *n = space_node_of(&call->client->space, call->attempt->node);
+	struct space_node *n = space_node_of(&call->client->space, call->node);
 
 	if (n)
 		n->paused_until_ms = now_ms(call->client) + PAUSE_MS;
 	fail_attempt(call, -EHOSTUNREACH);
 }
 
-static void attempt_done(void *ctx, int status, struct wire_blob result)
+static void transfer_ended(void *ctx, struct transfer_result *result)
 {
-	struct attempt *a = ctx;
+	struct object_call *call = ctx;
 
-	if (a->call && status < 0)
-		fail_attempt(a->call, status);
-	else if (a->call)
-		finish(a->call, 0, result);
-	attempt_unref(a);
+	if (result->is_node_lost) {
+		lose_node(call);
+	} else if (result->status < 0) {
+		fail_attempt(call, result->status);
+	} else {
+		if (call->rq.ret_hash)
+			*call->rq.ret_hash = result->hash;
+		call->client->result_block = &result->block;
+		finish(call, 0, result->data);
+	}
 }
 
-static void answered(void *ctx, int status, const void *rep)
+static void tier_answered(void *ctx, int status, struct wire_blob result)
 {
-	const struct object_call *call = ((struct attempt *)ctx)->call;
-	struct wire_blob result = { 0 };
+	_cleanup_free_ struct tier_request *request = ctx;
+	struct object_call *call = request->call;
 
-	if (!status && call && call->rq.verb == OBJECT_GET)
-		result = ((const struct msg_object_get_rep *)rep)->data;
-	if (!status && call && call->rq.verb == OBJECT_LIST)
-		result = ((const struct msg_object_list_rep *)rep)->names;
-	attempt_done(ctx, status, result);
+	if (call && status < 0) {
+		fail_attempt(call, status);
+	} else if (call) {
+		const struct wire_blob bytes = call->rq.verb == OBJECT_PUT ? call->rq.data : result;
+
+		if (call->rq.ret_hash)
+			*call->rq.ret_hash = object_hash(bytes.p, bytes.len);
+		finish(call, 0, result);
+	}
 }
 
-static int send_request(struct attempt *a, struct rpc_conn *conn)
+static int ask_tier(struct object_call *call)
 {
-	const struct config_fs *volume = config_fs_by_id(config_of(a->client), a->volume);
-	const struct wire_ophdr h = { .fs = a->volume, .epoch = volume ? volume->epoch : 0 };
-	const struct object_request *rq = &a->call->rq;
-	const struct {
-		enum msg_type type;
-		const void *req;
-	} messages[] = {
-		[OBJECT_PUT] = { MSG_object_put,
-				 &(struct msg_object_put_req){ h, rq->name.text, rq->data } },
-		[OBJECT_GET] = { MSG_object_get, &(struct msg_object_get_req){ h.fs, rq->name.text,
-									       rq->off, rq->len } },
-		[OBJECT_DELETE] = { MSG_object_delete,
-				    &(struct msg_object_delete_req){ h, rq->data } },
-		[OBJECT_LIST] = { MSG_object_list,
-				  &(struct msg_object_list_req){ h, rq->name.text } },
-	};
-
-	a->call->is_sent = true;
-	a->call->pinged_ms = now_ms(a->client);
-	return rpc_call(conn, messages[rq->verb].type, messages[rq->verb].req, ANSWER_MS, answered,
-			a);
-}
-
-static void connected(void *ctx, int status, struct rpc_conn *conn)
-{
-	struct attempt *a = ctx;
-
-	if (a->call && !status && !send_request(a, conn))
-		return;
-	if (a->call)
-		lose_node(a->call);
-	attempt_unref(a);
-}
-
-static int ask_tier(struct attempt *a)
-{
-	struct object_client *cl = a->client;
+	struct object_client *cl = call->client;
 	const struct tier_ops *ops = cl->conf.tiers;
+	_cleanup_free_ struct tier_request *request = malloc(sizeof(*request));
 	int r;
 
-	if (!ops)
-		return -EHOSTUNREACH;
+	if (!ops || !request)
+		return ops ? -ENOMEM : -EHOSTUNREACH;
+	request->call = call;
 	r = cl->tiers ? 0 : ops->open(ops, cl->timer.loop, &cl->tiers);
-	return r < 0 ? r : ops->call(cl->tiers, config_of(cl), &a->call->rq, attempt_done, a);
+	if (r >= 0)
+		r = ops->call(cl->tiers, config_of(cl), &call->rq, tier_answered, request);
+	if (r >= 0)
+		call->tier_request = TAKE_PTR(request);
+	return r;
 }
 
-static int ask_volume(struct attempt *a)
+static int ask_volume(struct object_call *call)
 {
-	struct object_client *cl = a->client;
+	struct object_client *cl = call->client;
 	const struct config *c = config_of(cl);
-	const struct config_fs *volume = config_fs_by_id(c, a->volume);
-	struct object_call *call = a->call;
+	const struct config_fs *volume = config_fs_by_id(c, call->rq.place);
 
 	if (!volume || !volume->is_data)
-		return volume || config_fs_was_destroyed(c, a->volume) ? -ENOENT : -EHOSTUNREACH;
-	a->node = volume->server;
+		return volume || config_fs_was_destroyed(c, call->rq.place) ? -ENOENT :
+									      -EHOSTUNREACH;
+	call->node = volume->server;
 	if (call->rq.verb == OBJECT_GET) {
 		const int i = space_choose_replica(&cl->space, c, volume, cl->conf.self,
 						   call->tried, now_ms(cl));
@@ -234,37 +215,28 @@ static int ask_volume(struct attempt *a)
 		if (i < 0)
 			return call->nr_damaged >= volume->nr_in_sync ? -EIO : -EHOSTUNREACH;
 		call->tried |= 1U << i;
-		a->node = volume->members[i];
+		call->node = volume->members[i];
 	}
-	call->was_up = node_is_up(c, a->node);
-	call->loaded[call->nr_loaded++] = a->node;
+	call->was_up = node_is_up(c, call->node);
+	call->loaded[call->nr_loaded++] = call->node;
 	if (call->rq.verb == OBJECT_PUT) {
 		space_note_put(&cl->space, volume, call->rq.data.len);
-		for (size_t i = 0; a->node && i < volume->nr_in_sync; i++)
-			if (volume->in_sync[i] != a->node)
+		for (size_t i = 0; call->node && i < volume->nr_in_sync; i++)
+			if (volume->in_sync[i] != call->node)
 				call->loaded[call->nr_loaded++] = volume->in_sync[i];
 	}
 	count_load(call, true);
-	peers_get(cl->peers, config_node_by_id(c, a->node), connected, a);
-	return 0;
+	return transfer_start(cl->transfers, c, call->node, &call->rq, transfer_ended, call,
+			      &call->transfer);
 }
 
 static void begin_attempt(struct object_call *call)
 {
-	struct attempt *a = malloc(sizeof(*a));
-	int r = -ENOMEM;
+	const int r = call->rq.place & PLACE_TIER ? ask_tier(call) : ask_volume(call);
 
-	if (a) {
-		*a = (struct attempt){
-			.client = call->client, .call = call, .refs = 1, .volume = call->rq.place
-		};
-		call->attempt = a;
-		r = call->rq.place & PLACE_TIER ? ask_tier(a) : ask_volume(a);
-	}
 	if (r < 0) {
 		fail_attempt(call, r);
 		call->error = r;
-		free(a);
 	}
 }
 
@@ -291,7 +263,7 @@ void *object_client_keep_result(struct object_client *cl, uint32_t place, struct
 	void *copy;
 
 	if (!(place & PLACE_TIER))
-		return rpc_take_reply_block(cl->conf.rpc);
+		return TAKE_PTR(*cl->result_block);
 	copy = malloc(result->len);
 	if (copy)
 		result->p = memcpy(copy, result->p, result->len);
@@ -300,46 +272,15 @@ void *object_client_keep_result(struct object_client *cl, uint32_t place, struct
 
 /* ---- nodes that die ---- */
 
-static void ignore_answer(void *ctx, int status, const void *rep)
-{
-	(void)ctx, (void)status, (void)rep;
-}
-
-static void listen_to(void *ctx, int status, struct rpc_conn *conn)
-{
-	struct attempt *a = ctx;
-	struct object_call *call = status ? NULL : a->call;
-	const uint64_t now = now_ms(a->client);
-
-	/* An idle connection looks silent just after a request. */
-	if (call && now >= call->pinged_ms + TICK_MS) {
-		const uint32_t silence_ms = rpc_conn_silence(conn);
-
-		if (silence_ms >= TIME_BULK_SILENT_MS && silence_ms != UINT32_MAX) {
-			lose_node(call);
-		} else if (now >= call->pinged_ms + PING_MS) {
-			call->pinged_ms = now;
-			rpc_call(conn, MSG_ping, &(struct msg_ping_req){ 0 }, ANSWER_MS,
-				 ignore_answer, NULL);
-		}
-	}
-	attempt_unref(a);
-}
-
 static void watch(struct object_call *call)
 {
 	const struct config *c = config_of(call->client);
 	const struct config_fs *volume = config_fs_by_id(c, call->rq.place);
-	struct attempt *a = call->attempt;
 
-	if (!volume || (call->rq.verb != OBJECT_GET && volume->server != a->node)) {
+	if (!volume || (call->rq.verb != OBJECT_GET && volume->server != call->node))
 		fail_attempt(call, -EREMCHG);
-	} else if (!node_is_up(c, a->node) && (call->was_up || !call->is_sent)) {
+	else if (!node_is_up(c, call->node) && (call->was_up || !transfer_is_sent(call->transfer)))
 		lose_node(call);
-	} else if (call->is_sent) {
-		a->refs++;
-		peers_get(call->client->peers, config_node_by_id(c, a->node), listen_to, a);
-	}
 }
 
 static void on_timer(uv_timer_t *timer)
@@ -348,9 +289,9 @@ static void on_timer(uv_timer_t *timer)
 	struct object_call *call;
 
 	DL_FOREACH(cl->calls, call) {
-		if (call->attempt && call->attempt->node)
+		if (call->transfer)
 			watch(call);
-		while (!call->attempt && !call->error)
+		while (!has_attempt(call) && !call->error)
 			begin_attempt(call);
 	}
 	/* A callback may cancel any other call. */
@@ -369,7 +310,7 @@ static void on_timer(uv_timer_t *timer)
 static void space_answered(void *ctx, int status, const void *rep)
 {
 	const struct msg_object_space_rep *space = rep;
-	struct attempt *a = ctx;
+	struct space_question *a = ctx;
 
 	if (!status) {
 		space_note_disk(&a->client->space, a->volume, a->node, space->disk, space->total,
@@ -381,11 +322,11 @@ static void space_answered(void *ctx, int status, const void *rep)
 
 static void ask_space(void *ctx, int status, struct rpc_conn *conn)
 {
-	struct attempt *a = ctx;
+	struct space_question *a = ctx;
 
 	if (status < 0 ||
-	    rpc_call(conn, MSG_object_space, &(struct msg_object_space_req){ a->volume }, ANSWER_MS,
-		     space_answered, a) < 0)
+	    rpc_call(conn, MSG_object_space, &(struct msg_object_space_req){ a->volume },
+		     TRANSFER_ANSWER_MS, space_answered, a) < 0)
 		free(a);
 }
 
@@ -403,7 +344,7 @@ void object_client_refresh(struct object_client *cl, const struct config_fs *fs,
 
 		for (size_t k = 0; space_is_volume_of(volume, fs) && k < volume->nr_in_sync; k++) {
 			const uint32_t node = volume->in_sync[k];
-			struct attempt *a;
+			struct space_question *a;
 
 			if (!node_is_up(c, node) ||
 			    !space_take_question(&cl->space, volume->id, node, age_ms, now))
@@ -411,8 +352,11 @@ void object_client_refresh(struct object_client *cl, const struct config_fs *fs,
 			a = malloc(sizeof(*a));
 			if (!a)
 				return;
-			*a = (struct attempt){ .client = cl, .node = node, .volume = volume->id };
-			peers_get(cl->peers, config_node_by_id(c, node), ask_space, a);
+			*a = (struct space_question){ .client = cl,
+						      .node = node,
+						      .volume = volume->id };
+			peers_get(transfers_peers(cl->transfers), config_node_by_id(c, node),
+				  ask_space, a);
 			nr++;
 		}
 	}
@@ -449,7 +393,7 @@ int object_client_new(const struct object_client_conf *conf, struct object_clien
 					  .is_patient = true,
 					  .local_node = conf->is_mount ? conf->self : 0 };
 	struct object_client *cl = calloc(1, sizeof(*cl));
-	int r = cl ? peers_new(&peers, &cl->peers) : -ENOMEM;
+	int r = cl ? transfers_new(&peers, &conf->threads, &cl->transfers) : -ENOMEM;
 
 	if (r < 0) {
 		free(cl);
@@ -477,7 +421,7 @@ void object_client_free(struct object_client *cl)
 		return;
 	if (cl->tiers)
 		cl->conf.tiers->close(cl->tiers);
-	peers_free(cl->peers);
+	transfers_free(cl->transfers);
 	uv_close((uv_handle_t *)&cl->timer, timer_closed);
 }
 

@@ -5,7 +5,7 @@
 
 #include "fs/objects/object.h"
 #include "fs/objects/space.h"
-#include "wire/rpc/rpc.h"
+#include "fs/objects/transfer.h"
 
 struct object_call;
 struct object_client;
@@ -18,6 +18,7 @@ struct object_client_conf {
 	const struct config *(*config)(void *ctx); /* the current one */
 	void *ctx;
 	bool is_mount; /* It reaches its own node's cfsd through the Unix socket. */
+	struct transfer_threads threads;
 };
 
 int object_client_new(const struct object_client_conf *conf, struct object_client **ret_client);

@@ -69,6 +69,7 @@ struct object_request {
 	struct wire_blob data;
 	uint32_t off, len; /* of a GET; a tier always gives the whole object */
 	bool wants_sizes; /* A tier then lists each name with a space and its size, or -1. */
+	uint64_t *ret_hash; /* may be NULL; gets the hash of the bytes when a PUT or GET succeeds */
 };
 
 /* RESULT is borrowed until the return. An error that is not named above may pass. */

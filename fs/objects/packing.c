@@ -65,7 +65,7 @@ static bool becomes_part(struct wire_blob extents, size_t behind, const struct e
 }
 
 int packing_of_extents(struct wire_blob extents, struct packing *p, struct txn *rest,
-		       struct wire_writer *bytes)
+		       struct wire_writer *copy, struct wire_blob *ret_bytes)
 {
 	uint64_t size = 0;
 	struct extent e;
@@ -83,8 +83,10 @@ int packing_of_extents(struct wire_blob extents, struct packing *p, struct txn *
 		/* It frees the old blocks, and makes a snapshot save them. */
 		if (e.kind == EXTENT_WRITE)
 			r = txn_punch(rest, e.ino, e.off, e.len);
-		if (!r)
-			r = wire_put_bytes(bytes, e.bytes, e.len);
+		if (!r && e.len < size)
+			r = wire_put_bytes(copy, e.bytes, e.len);
+		*ret_bytes = e.len < size ? wire_blob_of(copy) :
+					    (struct wire_blob){ e.bytes, (uint32_t)size };
 		if (!r)
 			r = add_range(p, e.ino, e.off, e.off + e.len);
 	}

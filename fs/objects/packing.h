@@ -22,10 +22,11 @@ int packing_write_parts(const struct packing *p, const struct wire_object *o,
 bool packing_is_bulk(const struct extent *e);
 /*
  * Takes the large writes out of EXTENTS. REST gets the extents that must precede the parts, and
- * BYTES the object. 1; 0: they are not worth an object; -errno.
+ * *RET_BYTES the object, which lies in EXTENTS or in COPY. 1; 0: they are not worth an object;
+ * -errno.
  */
 int packing_of_extents(struct wire_blob extents, struct packing *p, struct txn *rest,
-		       struct wire_writer *bytes);
+		       struct wire_writer *copy, struct wire_blob *ret_bytes);
 /*
  * What is to be moved of OFF..END, which lies in one chunk and below the file's size: what the
  * filesystem's own replicas have, and the remains of objects that are mostly overwritten. With

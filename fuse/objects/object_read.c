@@ -259,12 +259,15 @@ static const struct config *config_of(void *mount)
 
 int object_reads_start(struct mount *m)
 {
-	const struct object_client_conf conf = { .rpc = m->rpc,
-						 .self = m->conf.self->node_id,
-						 .port_offset = PORT_FILES,
-						 .config = config_of,
-						 .ctx = m,
-						 .is_mount = true };
+	const struct object_client_conf conf = {
+		.rpc = m->rpc,
+		.self = m->conf.self->node_id,
+		.port_offset = PORT_FILES,
+		.config = config_of,
+		.ctx = m,
+		.is_mount = true,
+		.threads = { m->conf.nr_transfer_threads, m->conf.self, m->conf.tls, m->conf.rdma }
+	};
 	int r;
 
 	m->object_reads = calloc(1, sizeof(*m->object_reads));

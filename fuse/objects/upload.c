@@ -16,7 +16,8 @@ struct upload {
 	void *ctx;
 	struct packing packing;
 	struct txn rest;
-	struct wire_writer bytes;
+	struct wire_writer copy;
+	struct wire_blob bytes; /* in that copy, or in the message */
 	struct wire_object object;
 	struct object_call *call;
 };
@@ -64,7 +65,9 @@ static bool begin_put(struct upload *u)
 	const struct space_wish wish = { .fs = settings_of(u->tree),
 					 .size = u->object.size,
 					 .primary = preferred_primary(u->tree) };
-	struct object_request rq = { .verb = OBJECT_PUT, .data = wire_blob_of(&u->bytes) };
+	struct object_request rq = { .verb = OBJECT_PUT,
+				     .data = u->bytes,
+				     .ret_hash = &u->object.hash };
 	struct object_client *client = u->tree->m->objects;
 
 	if (!wish.fs || u->object.copy++ == ATTEMPTS_MAX)
@@ -98,11 +101,10 @@ struct upload *upload_begin(struct fstree *t, struct msg_ship_req *msg, void (*d
 	if (!u)
 		return NULL;
 	*u = (struct upload){ .tree = t, .msg = msg, .done = done, .ctx = ctx };
-	if (packing_of_extents(msg->extents, &u->packing, &u->rest, &u->bytes) > 0) {
+	if (packing_of_extents(msg->extents, &u->packing, &u->rest, &u->copy, &u->bytes) > 0) {
 		u->object = (struct wire_object){ .writer = msg->tenure,
 						  .number = msg->number,
-						  .size = u->packing.size,
-						  .hash = object_hash(u->bytes.buf, u->bytes.len) };
+						  .size = u->packing.size };
 		if (begin_put(u))
 			return u;
 	}
@@ -117,6 +119,6 @@ void upload_free(struct upload *u)
 	object_call_cancel(&u->call);
 	free(u->packing.parts);
 	txn_release(&u->rest);
-	wire_writer_release(&u->bytes);
+	wire_writer_release(&u->copy);
 	free(u);
 }

@@ -34,6 +34,7 @@ struct mount_conf {
 	int fd;		   /* /dev/fuse */
 	uint64_t soft_ms;  /* 0: hard */
 	struct rdma_host *rdma; /* NULL: TCP only */
+	unsigned nr_transfer_threads; /* fs/objects/transfer.h */
 	bool ack_copies;   /* it owns nothing: a change is on all copies before its call returns */
 	bool wants_acls;   /* as in struct channel_conf */
 	bool is_outdated;  /* It was made without ACLs only because of the cluster's level. */

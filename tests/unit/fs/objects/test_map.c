@@ -227,6 +227,7 @@ Test(map, a_batch_keeps_its_order_when_writes_become_parts)
 	for (int round = 0; round < 30; round++) {
 		_cleanup_free_ struct packing p = { 0 };
 		struct wire_writer bytes = { 0 };
+		struct wire_blob object;
 		struct txn rest = { 0 };
 
 		for (int i = 0; i < 5; i++) {
@@ -238,8 +239,9 @@ Test(map, a_batch_keeps_its_order_when_writes_become_parts)
 			else
 				add_write(file, off, 1 + below((uint64_t)400 * KIB));
 		}
-		if (packing_of_extents(wire_blob_of(&f.txn.extents), &p, &rest, &bytes) > 0) {
-			const struct wire_object o = store_object(bytes.buf, p.size);
+		if (packing_of_extents(wire_blob_of(&f.txn.extents), &p, &rest, &bytes, &object) >
+		    0) {
+			const struct wire_object o = store_object(object.p, object.len);
 
 			packing_write_parts(&p, &o, &rest.parts);
 			txn_release(&f.txn);

@@ -115,12 +115,17 @@ int txn_add_extent(struct txn *t, const struct extent *e)
 	return put_extent(t, e->kind, e->ino, e->off, e->bytes, e->len);
 }
 
+void extent_set_end(uint8_t *extents, size_t at, size_t end)
+{
+	put_le64(extents + at + 17, end - at - EXTENT_HEADER);
+}
+
 int txn_extend(struct txn *t, size_t at, const void *buf, size_t len)
 {
 	int r = wire_put_bytes(&t->extents, buf, len);
 
 	if (!r)
-		put_le64(t->extents.buf + at + 17, t->extents.len - at - EXTENT_HEADER);
+		extent_set_end(t->extents.buf, at, t->extents.len);
 	return r;
 }
 

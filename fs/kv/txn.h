@@ -65,6 +65,8 @@ struct extent {
 int txn_add_extent(struct txn *t, const struct extent *e);
 /* The last extent, a WRITE or APPEND that begins at AT of the encoded ones, gets more bytes. */
 int txn_extend(struct txn *t, size_t at, const void *buf, size_t len);
+/* Makes the write that begins at AT of the encoded EXTENTS reach to END of them. */
+void extent_set_end(uint8_t *extents, size_t at, size_t end);
 
 /* Steps through encoded extents from *pos (0 at first): 1 an extent, 0 end, -EBADMSG torn. */
 int extent_next(const void *buf, size_t len, size_t *pos, struct extent *ret_extent);

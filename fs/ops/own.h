@@ -17,6 +17,7 @@ enum {
 	OWN_NUMBERS = 4096,   /* inode numbers that a mount gets at a time; those that it does not use are lost */
 	OWN_NAMES_MAX = 256,  /* names that one take tells of: a directory with no more is told whole */
 	OWN_SHIP_BYTES = 1 << 20, /* a mount closes a ship when its contents may take so much of a disk */
+	OWN_LARGE_SHIP_BYTES = 4 << 20, /* the same for a ship that begins with bulk data for an object */
 	OWN_SHIPS_MAX = 8,    /* so many of a mount's ships with contents may be under way */
 };
 

@@ -7,6 +7,8 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "cluster/client/confwatch.h"
+#include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/log.h"
 #include "fuse/objects/upload.h"
@@ -19,6 +21,8 @@
 enum { GATHER_MS = 4, GATHERS_MAX = 3, COMPANY = 8 };
 /* Bulk writes wait longer, so that they fill an object. A ship waits at most UPLOAD_MS for that to be stored. */
 enum { BULK_GATHERS_MAX = 25, BULK_BYTES = 8 << 10, UPLOAD_MS = 15000, NOTICE_MS = 300 };
+/* The server keeps room for OWN_SHIPS_MAX ships, each of which may end with a write of the largest size. */
+enum { LARGE_COUNTS = OWN_LARGE_SHIP_BYTES / (OWN_SHIP_BYTES + FILE_IO_MAX) };
 /* Not even a soft mount gives a ship up: its programs were answered. */
 #define NEVER_MS (UINT64_MAX / 2)
 
@@ -47,7 +51,7 @@ struct ships {
 	struct client_op notice;      /* under way while it has a request */
 	struct msg_ship_req notice_msg;
 	struct ship *under_way;	      /* by their numbers */
-	size_t nr_cargoes;
+	size_t nr_cargoes;	      /* A large one counts as LARGE_COUNTS. */
 	uint64_t lost_first, lost_last; /* numbers of the ships that were lost last; 0: none */
 };
 
@@ -107,10 +111,17 @@ int ships_refuse(struct fstree *t, const struct client_op *op)
 
 /* ---- sending ---- */
 
+static const enum kept_kind cargo_kinds[] = { KEPT_CARGO, KEPT_LARGE_CARGO }; /* by `is_large` */
+
+static size_t count_of(bool is_large)
+{
+	return is_large ? LARGE_COUNTS : 1;
+}
+
 static void drop_cargo(struct ships *s, struct cargo *c)
 {
-	kept_drop(s->t->m->kept, KEPT_CARGO, c);
-	s->nr_cargoes--;
+	s->nr_cargoes -= count_of(c->is_large);
+	kept_drop(s->t->m->kept, cargo_kinds[c->is_large], c);
 }
 
 static void ship_free(struct ships *s, struct ship *sh)
@@ -141,6 +152,7 @@ static void on_arrival(struct client_op *op, int status, const void *rep)
 	if (sh->msg.flags & SHIP_LAST) {
 		t->kept->tenure = 0;
 		kept_shrink(t->m->kept, KEPT_CARGO);
+		kept_shrink(t->m->kept, KEPT_LARGE_CARGO);
 	}
 	ship_free(t->ships, sh);
 	t->ships->arrived(t);
@@ -253,6 +265,25 @@ static void on_timer(uv_timer_t *timer)
 		ships_send(s->t);
 }
 
+/* NULL: too many are under way. */
+static struct cargo *add_cargo(struct ships *s, const struct txn *first)
+{
+	const struct mount *m = s->t->m;
+	const bool is_large = confwatch_config(m->watch)->level >= LARGE_CARGO_LEVEL && upload_is_bulk(s->t, first);
+	struct cargo *c;
+
+	if (s->nr_cargoes + count_of(is_large) > OWN_SHIPS_MAX)
+		return NULL;
+	c = is_large ? kept_add(m->kept, KEPT_LARGE_CARGO, s->t->fs) : NULL;
+	if (c)
+		c->is_large = true;
+	else
+		c = kept_add(m->kept, KEPT_CARGO, s->t->fs);
+	s->nr_cargoes += c ? count_of(c->is_large) : 0;
+	__atomic_signal_fence(__ATOMIC_SEQ_CST); /* It counts once it has a number. */
+	return c;
+}
+
 int ships_make_room(struct fstree *t, const struct txn *txn, uint64_t first_ino, uint64_t end_ino)
 {
 	struct ships *s = t->ships;
@@ -265,10 +296,9 @@ int ships_make_room(struct fstree *t, const struct txn *txn, uint64_t first_ino,
 		ships_send(t);
 		return -EAGAIN;
 	}
-	s->loading = s->nr_cargoes < OWN_SHIPS_MAX ? kept_add(t->m->kept, KEPT_CARGO, t->fs) : NULL;
+	s->loading = add_cargo(s, txn);
 	if (!s->loading)
 		return s->nr_cargoes ? 0 : -ENOBUFS;
-	s->nr_cargoes++;
 	s->loading->number = ++t->kept->last_ship;
 	s->loading->first_ino = first_ino;
 	s->loading->end_ino = end_ino;
@@ -386,10 +416,16 @@ static struct cargo *left_behind(struct fstree *t, uint64_t number)
 {
 	struct cargo *first = NULL;
 
-	for (struct cargo *c = NULL; (c = kept_next(t->m->kept, KEPT_CARGO, t->fs, c));)
-		if (c->number > number && (!first || c->number < first->number))
-			first = c;
+	for (size_t i = 0; i < ARRAY_LEN(cargo_kinds); i++)
+		for (struct cargo *c = NULL; (c = kept_next(t->m->kept, cargo_kinds[i], t->fs, c));)
+			if (c->number > number && (!first || c->number < first->number))
+				first = c;
 	return first;
+}
+
+bool ships_are_kept(const struct fstree *t)
+{
+	return kept_next(t->m->kept, KEPT_CARGO, t->fs, NULL) || kept_next(t->m->kept, KEPT_LARGE_CARGO, t->fs, NULL);
 }
 
 static void forget_unloaded(struct fstree *t, const struct cargo *c)
@@ -403,12 +439,14 @@ static void inherit(struct ships *s)
 {
 	struct fstree *t = s->t;
 
-	for (struct cargo *c = NULL; (c = kept_next(t->m->kept, KEPT_CARGO, t->fs, c));)
-		if (!c->number)
-			kept_drop(t->m->kept, KEPT_CARGO, c);
+	for (size_t i = 0; i < ARRAY_LEN(cargo_kinds); i++)
+		for (struct cargo *c = NULL; (c = kept_next(t->m->kept, cargo_kinds[i], t->fs, c));)
+			if (!c->number)
+				kept_drop(t->m->kept, cargo_kinds[i], c);
 	for (struct cargo *c = left_behind(t, 0); c; c = left_behind(t, c->number)) {
 		forget_unloaded(t, c);
-		s->nr_cargoes++;
+		cargo_recover(c);
+		s->nr_cargoes += count_of(c->is_large);
 		launch(s, c, 0, false);
 	}
 	if (t->kept->tenure)

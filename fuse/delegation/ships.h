@@ -39,6 +39,8 @@ void ships_send_last(struct fstree *t, void (*add)(struct fstree *t));
 
 /* Are there changes in ship NUMBER or an earlier one that the server has not answered? */
 bool ships_owe(const struct fstree *t, uint64_t number);
+/* Does the memory that outlives the daemon have a cargo of T? */
+bool ships_are_kept(const struct fstree *t);
 
 /* The session is open, and nothing has been sent under it yet. */
 void ships_opened(struct fstree *t, const struct msg_session_open_rep *rep);

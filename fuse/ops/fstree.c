@@ -40,7 +40,7 @@ static bool is_in_use(struct fstree *t)
 	bool is_open = kept_next(m->kept, KEPT_DIR, t->fs, NULL);
 
 	vnodes_for_each_open(t->vnodes, note_open, &is_open);
-	return is_open || t == m->top || t->nr_users || t->nr_idle || kept_next(m->kept, KEPT_CARGO, t->fs, NULL) ||
+	return is_open || t == m->top || t->nr_users || t->nr_idle || ships_are_kept(t) ||
 	       m->settlings || m->nr_closing || lend_wind_up(t);
 }
 

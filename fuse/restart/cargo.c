@@ -18,6 +18,17 @@ static size_t extents_len(const struct cargo *c)
 	return c ? c->lengths >> 32 : 0;
 }
 
+/* Those of a large cargo go on beyond the array. */
+static uint8_t *extents_of(const struct cargo *c)
+{
+	return (uint8_t *)((uintptr_t)c + offsetof(struct cargo, extents));
+}
+
+static bool continues(const struct extent *last, const struct extent *e)
+{
+	return e->bytes && e->kind == last->kind && e->ino == last->ino && e->off == last->off + last->len;
+}
+
 /* ---- loading ---- */
 
 /* Returns their length. TO may be NULL. */
@@ -36,22 +47,67 @@ static size_t copy_keys(const struct txn *txn, uint8_t *to)
 	return len;
 }
 
+/* Is the only extent of TXN a write that becomes a part of the cargo's last one? */
+static bool joins(const struct cargo *c, const struct txn *txn)
+{
+	struct extent last, e;
+	size_t end = 0;
+
+	return c && c->is_large && extent_next(extents_of(c), extents_len(c), &(size_t){ c->last_at }, &last) > 0 &&
+	       extent_next(txn->extents.buf, txn->extents.len, &end, &e) > 0 && end == txn->extents.len && continues(&last, &e);
+}
+
 uint64_t cargo_with(const struct cargo *c, const struct txn *txn)
 {
-	uint64_t keys = keys_len(c) + copy_keys(txn, NULL), extents = extents_len(c) + txn->extents.len;
+	const uint64_t keys = keys_len(c) + copy_keys(txn, NULL);
+	const uint64_t extents = extents_len(c) + txn->extents.len - (joins(c, txn) ? EXTENT_HEADER : 0);
+	const uint64_t extents_max = c && c->is_large ? (uint64_t)LARGE_CARGO_EXTENTS_MAX : CARGO_EXTENTS_MAX;
 
-	return keys <= CARGO_KEYS_MAX && extents <= CARGO_EXTENTS_MAX ? extents << 32 | keys : 0;
+	return keys <= CARGO_KEYS_MAX && extents <= extents_max ? extents << 32 | keys : 0;
+}
+
+/* These two return the number of bytes that they have added. */
+static size_t join_extent(struct cargo *c, const struct txn *txn)
+{
+	const size_t len = txn->extents.len - EXTENT_HEADER;
+
+	memcpy(extents_of(c) + extents_len(c), txn->extents.buf + EXTENT_HEADER, len);
+	extent_set_end(extents_of(c), c->last_at, extents_len(c) + len);
+	c->weight += (uint32_t)len;
+	return len;
+}
+
+static size_t add_extents(struct cargo *c, const struct txn *txn)
+{
+	struct extent e;
+
+	if (!txn->extents.len)
+		return 0;
+	memcpy(extents_of(c) + extents_len(c), txn->extents.buf, txn->extents.len);
+	for (size_t at = 0, from = 0; c->is_large && extent_next(txn->extents.buf, txn->extents.len, &at, &e) > 0; from = at)
+		c->last_at = (extents_len(c) + from) & INT32_MAX;
+	/* One byte can take a block. */
+	c->weight += (uint32_t)(MAX(txn->extents.len, QUOTA_BLOCK) + own_cut_bytes(txn));
+	return txn->extents.len;
 }
 
 void cargo_add(struct cargo *c, const struct txn *txn)
 {
-	size_t keys = copy_keys(txn, c->keys + keys_len(c));
+	const size_t keys = copy_keys(txn, c->keys + keys_len(c));
+	const uint64_t extents = joins(c, txn) ? join_extent(c, txn) : add_extents(c, txn);
 
-	if (txn->extents.len)
-		memcpy(c->extents + extents_len(c), txn->extents.buf, txn->extents.len);
-	/* One byte can take a block. */
-	c->weight += keys + (txn->extents.len ? MAX(txn->extents.len, QUOTA_BLOCK) + own_cut_bytes(txn) : 0);
-	__atomic_store_n(&c->lengths, c->lengths + ((uint64_t)txn->extents.len << 32 | keys), __ATOMIC_RELEASE);
+	c->weight += (uint32_t)keys;
+	__atomic_store_n(&c->lengths, c->lengths + (extents << 32 | keys), __ATOMIC_RELEASE);
+}
+
+/* The last extent may have grown by bytes that `lengths` does not count yet. */
+void cargo_recover(struct cargo *c)
+{
+	struct extent last;
+
+	if (c->is_large && c->last_at < extents_len(c) &&
+	    extent_next(extents_of(c), extents_len(c), &(size_t){ c->last_at }, &last) < 0)
+		extent_set_end(extents_of(c), c->last_at, extents_len(c));
 }
 
 /* ---- packing ---- */
@@ -117,11 +173,6 @@ static bool is_cut(const struct wire_writer *cut, uint64_t ino)
 	return false;
 }
 
-static bool continues(const struct extent *last, const struct extent *e)
-{
-	return e->bytes && e->kind == last->kind && e->ino == last->ino && e->off == last->off + last->len;
-}
-
 /*
  * A store applies appends before the keys, and writes after them (cfsd/store/store.h). What is appended behind a cut of the same record could
  * be seen too early, so it becomes a write. Writes that follow each other become one.
@@ -135,7 +186,7 @@ static int pack_extents(const struct records *rs, struct txn *to)
 	/* A buffer that grew step by step would be copied at each step. */
 	if (wire_reserve(&to->extents, extents_len(rs->c)))
 		to->extents.len = 0;
-	for (size_t at = 0; extent_next(rs->c->extents, extents_len(rs->c), &at, &e) > 0;) {
+	for (size_t at = 0; extent_next(extents_of(rs->c), extents_len(rs->c), &at, &e) > 0;) {
 		if (died_young(rs, e.ino))
 			continue;
 		if (e.kind == EXTENT_TRUNCATE && !is_cut(&cut, e.ino))
@@ -159,7 +210,7 @@ static bool has_only_separate_writes(const struct cargo *c)
 {
 	struct extent e, last = { 0 };
 
-	for (size_t at = 0; extent_next(c->extents, extents_len(c), &at, &e) > 0; last = e)
+	for (size_t at = 0; extent_next(extents_of(c), extents_len(c), &at, &e) > 0; last = e)
 		if (!e.bytes || continues(&last, &e))
 			return false;
 	return true;
@@ -177,7 +228,7 @@ int cargo_pack(const struct cargo *c, struct cargo_packed *ret_p)
 			r = it->val ? batch_put(&own->meta, it->key, it->klen, it->val, it->vlen) : batch_del(&own->meta, it->key, it->klen);
 	/* Bulk data is not copied once more. */
 	if (has_only_separate_writes(c)) {
-		ret_p->extents = (struct wire_blob){ c->extents, (uint32_t)extents_len(c) };
+		ret_p->extents = (struct wire_blob){ extents_of(c), (uint32_t)extents_len(c) };
 	} else if (!r) {
 		r = pack_extents(&rs, own);
 		ret_p->extents = (struct wire_blob){ own->extents.buf, (uint32_t)own->extents.len };

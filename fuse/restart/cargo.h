@@ -11,14 +11,24 @@
 
 enum { CARGO_KEYS_MAX = OWN_SHIP_BYTES + (256 << 10), CARGO_EXTENTS_MAX = OWN_SHIP_BYTES + FILE_IO_MAX + 4096 };
 
-/* Empty when all before `keys` is zero. */
+/* Empty when all before `keys` is zero. A large cargo has room for more extents behind this. */
 struct cargo {
 	uint64_t number;    /* of its ship */
 	uint64_t first_ino; /* inodes from this one on may have been made in it */
 	uint64_t end_ino;   /* and before this one */
 	uint64_t lengths;   /* of keys, and in the upper half of extents */
-	uint64_t weight;    /* what it may take of a disk */
+	uint32_t weight;    /* what it may take of a disk */
+	/* These two were the upper half of `weight`, and are zero in a cargo of an older version. */
+	uint32_t is_large : 1;
+	uint32_t last_at : 31; /* where the last extent begins */
 	uint8_t keys[CARGO_KEYS_MAX], extents[CARGO_EXTENTS_MAX];
+};
+
+/* A large cargo fills a whole object. It joins writes as they come, so that packing copies nothing. */
+enum {
+	LARGE_CARGO_LEVEL = 10,
+	LARGE_CARGO_EXTENTS_MAX = OWN_LARGE_SHIP_BYTES + EXTENT_HEADER,
+	LARGE_CARGO_SIZE = offsetof(struct cargo, extents) + LARGE_CARGO_EXTENTS_MAX,
 };
 
 /* The lengths with TXN in it; 0: it does not fit. C NULL: an empty one. */
@@ -27,8 +37,10 @@ uint64_t cargo_with(const struct cargo *c, const struct txn *txn);
 void cargo_add(struct cargo *c, const struct txn *txn);
 static inline bool cargo_is_full(const struct cargo *c)
 {
-	return c->weight >= OWN_SHIP_BYTES;
+	return c->weight >= (c->is_large ? OWN_LARGE_SHIP_BYTES : OWN_SHIP_BYTES);
 }
+/* For a cargo of an earlier daemon, which may have been killed in cargo_add(). */
+void cargo_recover(struct cargo *c);
 
 /* What is sent. Its blobs borrow from the cargo and from `own`. */
 struct cargo_packed {

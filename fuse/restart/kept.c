@@ -31,6 +31,7 @@ static const struct {
 	[KEPT_LOCK_USER] = { KEPT_LOCK_SIZE, 1 << 18 },
 	[KEPT_CARGO] = { sizeof(struct cargo), 8 * OWN_SHIPS_MAX, sizeof(struct cargo) - offsetof(struct cargo, keys) },
 	[KEPT_VIEW] = { sizeof(struct kept_view), (1 << (63 - JUNCTION_INO_BITS)) - 1 },
+	[KEPT_LARGE_CARGO] = { LARGE_CARGO_SIZE, 2 * OWN_SHIPS_MAX, LARGE_CARGO_SIZE - offsetof(struct cargo, keys) },
 };
 
 enum { FORGOTTEN_MAX = 65536 };
@@ -47,7 +48,8 @@ struct kept {
 	struct shared *mem;
 	uint8_t *tables[KEPT_KINDS];
 	uint32_t *tops[KEPT_KINDS];
-	int short_fd; /* the file, while it lacks the later tables; else -1 */
+	int fd;
+	size_t size; /* of the file, which may lack the later tables */
 	uint32_t no_records; /* their top meanwhile */
 	struct shares shares[KEPT_KINDS];
 	struct {
@@ -100,12 +102,17 @@ static int note_free(struct kept *k, enum kept_kind kind, uint32_t i)
 	return ARRAY_ADD(k->free[kind].numbers, k->free[kind].nr, i);
 }
 
+static bool has_table(const struct kept *k, enum kept_kind kind)
+{
+	return k->size >= size_before(kind + 1);
+}
+
 static void find_tables(struct kept *k)
 {
 	for (enum kept_kind i = 0; i < KEPT_KINDS; i++) {
 		uint8_t *head = (uint8_t *)k->mem + size_before(i);
 
-		k->tops[i] = i < KEPT_VIEW ? &k->mem->tops[i] : k->short_fd < 0 ? (void *)head : &k->no_records;
+		k->tops[i] = i < KEPT_VIEW ? &k->mem->tops[i] : has_table(k, i) ? (void *)head : &k->no_records;
 		k->tables[i] = head + head_size(i);
 		k->shares[i].max = tables[i].max;
 	}
@@ -114,9 +121,9 @@ static void find_tables(struct kept *k)
 /* Version 0.1.0 refuses a longer file. So it grows for the first record of a later table, at a level that ends the way back. */
 static int grow(struct kept *k)
 {
-	if (ftruncate(k->short_fd, (off_t)total()) < 0)
+	if (ftruncate(k->fd, (off_t)total()) < 0)
 		return -errno;
-	k->short_fd = -1;
+	k->size = total();
 	find_tables(k);
 	return 0;
 }
@@ -133,7 +140,8 @@ static int map(struct kept *k, int fd)
 		return -EPROTO;
 	if (fd >= 0 && !st.st_size && ftruncate(fd, (off_t)size_before(KEPT_VIEW)) < 0)
 		return -errno;
-	k->short_fd = fd >= 0 && (size_t)st.st_size < total() ? fd : -1;
+	k->fd = fd;
+	k->size = fd < 0 ? total() : (size_t)st.st_size;
 	k->mem = mmap(NULL, total(), PROT_READ | PROT_WRITE, flags | MAP_NORESERVE, fd, 0);
 	if (k->mem == MAP_FAILED) {
 		k->mem = NULL;
@@ -193,7 +201,7 @@ void *kept_add(struct kept *k, enum kept_kind kind, uint32_t fs)
 {
 	struct record *r;
 
-	if (kind >= KEPT_VIEW && k->short_fd >= 0 && grow(k) < 0)
+	if (kind >= KEPT_VIEW && !has_table(k, kind) && grow(k) < 0)
 		return NULL;
 	if (k->free[kind].nr)
 		r = record_at(k, kind, k->free[kind].numbers[--k->free[kind].nr]);

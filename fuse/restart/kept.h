@@ -59,7 +59,7 @@ struct kept_head {
 };
 
 /* Tables of records. Each record belongs to one filesystem. */
-enum kept_kind { KEPT_TREE, KEPT_INODE, KEPT_DIR, KEPT_LOCK, KEPT_LOCK_USER, KEPT_CARGO, KEPT_VIEW, KEPT_KINDS };
+enum kept_kind { KEPT_TREE, KEPT_INODE, KEPT_DIR, KEPT_LOCK, KEPT_LOCK_USER, KEPT_CARGO, KEPT_VIEW, KEPT_LARGE_CARGO, KEPT_KINDS };
 
 struct kept_inode {
 	uint64_t ino;

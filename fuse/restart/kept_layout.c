@@ -77,6 +77,8 @@ AT(struct cargo, weight, 32);
 AT(struct cargo, keys, 40);
 AT(struct cargo, extents, 1310760);
 
+_Static_assert(LARGE_CARGO_SIZE == 5505089, "the kept layout is frozen");
+
 SIZE(struct kept_view, 32);
 AT(struct kept_view, snapshot, 4);
 AT(struct kept_view, top, 8);

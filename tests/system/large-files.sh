@@ -41,6 +41,16 @@ on node1 cfs snapshot remove root shared
 eventually 60 "the objects are deleted" holds objects_mib -eq 0
 end_if_short
 
+step "a bulk write fills whole objects, and outlives the mount's daemon"
+large node4 write /cluster/steady 32
+(($(stored_mib ! -path '*/fs/1/*' -size 4096k) >= 24)) || fail "the objects are smaller than 4 MiB"
+large node4 write /cluster/killed 96 &
+eventually 30 "the write has begun" on node4 sh -c 'find /cluster/killed -size +8M 2>/dev/null | grep -q .'
+on node4 pkill -KILL -x mount.fuse.cfs
+wait $!
+large node3 read /cluster/killed 96
+on node2 rm /cluster/steady /cluster/killed
+
 step "random changes, with snapshots and new primaries"
 on node1 cfs fs set root spread-after=1s
 for round in 1 2 3; do

@@ -179,6 +179,8 @@ int __wrap_ships_start(struct fstree *t, void (*arrived)(struct fstree *t))
 {
 	for (void *c; breaks_on(CARGO_FORGOTTEN) && (c = kept_next(t->m->kept, KEPT_CARGO, t->fs, NULL));)
 		kept_drop(t->m->kept, KEPT_CARGO, c);
+	for (void *c; breaks_on(CARGO_FORGOTTEN) && (c = kept_next(t->m->kept, KEPT_LARGE_CARGO, t->fs, NULL));)
+		kept_drop(t->m->kept, KEPT_LARGE_CARGO, c);
 	return __real_ships_start(t, arrived);
 }
 

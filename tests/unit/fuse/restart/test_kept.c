@@ -10,6 +10,7 @@
 
 #include "fuse/ops/dirh.h"
 #include "fuse/cache/vnode.h"
+#include "fuse/restart/cargo.h"
 
 static int memory(void)
 {
@@ -125,6 +126,25 @@ Test(kept, has_the_size_of_19acdda_until_a_view_and_tolerates_more)
 	cr_assert_eq(kept_new(fd, &k), 0, "a newer daemon has added state");
 	cr_assert_not_null(kept_next(k, KEPT_VIEW, 0, NULL));
 	cr_assert_eq(kept_head(k)->alone, 5u);
+	kept_free(k);
+	close(fd);
+}
+
+Test(kept, finds_the_views_of_a_version_without_large_cargoes)
+{
+	const size_t large_cargoes = 4096 + (16 * (8 + (LARGE_CARGO_SIZE + 7ul) / 8 * 8) + 4095) / 4096 * 4096;
+	int fd = memory();
+	struct kept *k;
+
+	cr_assert_eq(kept_new(fd, &k), 0);
+	cr_assert_not_null(kept_add(k, KEPT_VIEW, 1));
+	kept_free(k);
+	cr_assert_eq(ftruncate(fd, lseek(fd, 0, SEEK_END) - (off_t)large_cargoes), 0);
+	cr_assert_eq(kept_new(fd, &k), 0);
+	cr_assert_not_null(kept_next(k, KEPT_VIEW, 0, NULL));
+	cr_assert_null(kept_next(k, KEPT_LARGE_CARGO, 0, NULL));
+	cr_assert_not_null(kept_add(k, KEPT_LARGE_CARGO, 1));
+	cr_assert_not_null(kept_next(k, KEPT_VIEW, 0, NULL));
 	kept_free(k);
 	close(fd);
 }

@@ -32,6 +32,7 @@ GOALS = [
     (["seq_write", "remote.seq_write"], "moosesync", 1, 1.5),
     (["two.turns"], "moosefs", 0.8, 1.2),
     (["seq_read.cold"], "moosefs", 1.5, 2),
+    (["remote.seq_read"], "moosefs", 1, 1.5),
     (["rand_read.1"], "moosefs", 2, 3),
     (["two.turns", "two.writer", "two.looker"], OLDEST, 1, 2),
     (["ls.cold", "ls.warm"], OLDEST, 0.95, 1.2),

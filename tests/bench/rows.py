@@ -190,6 +190,10 @@ def remote(load: Load, col: Column, here: str) -> Samples:
     yield from measure("rand_write", load.count(10000))
     col.remount(REMOTE)
     yield from measure("rand_read", PLENTY)
+    if load.wants("remote.seq_read"):
+        col.remount(REMOTE)
+        col.sh(f"cat {here}/large >/dev/null", OTHER)
+        yield from measure("seq_read", load.mib, 0, 1.048576)
     col.sh(f"rm {here}/large", REMOTE)
 
 
@@ -372,6 +376,7 @@ GROUPS = [
                      Row("rand_write.16", "random 4 KiB write, 16 jobs", "/s"),
                      Row("fsync_4k", "4 KiB + fsync", "/s")], writes),
     Group("remote", [Row("remote.seq_write", "no replica: sequential write + fsync", "MB/s"),
+                     Row("remote.seq_read", "no replica: sequential read, cached by the servers", "MB/s"),
                      Row("remote.rand_write", "no replica: random 4 KiB write", "/s"),
                      Row("remote.rand_read", "no replica: random 4 KiB read", "/s"),
                      Row("remote.fsync_4k", "no replica: 4 KiB + fsync", "/s")], remote),

@@ -36,8 +36,23 @@ class ProcessorClock:
                         times[task] = int((task / "schedstat").read_text().split()[0])
         return times
 
+    def lap_by_thread(self) -> dict[pathlib.Path, float]:
+        """The seconds of each thread since the last reading, by its directory in /proc."""
+        before, self.nanoseconds = self.nanoseconds, self.read()
+        return {task: used / 1e9 for task, used in (self.nanoseconds - before).items()}
+
     def lap(self) -> tuple[float, float]:
         """The seconds of all threads, and of the busiest one, since the last reading."""
-        before, self.nanoseconds = self.nanoseconds, self.read()
-        used = (self.nanoseconds - before).values()
-        return sum(used) / 1e9, max(used, default=0) / 1e9
+        used = self.lap_by_thread().values()
+        return sum(used), max(used, default=0)
+
+
+def kind_of_thread(task: pathlib.Path) -> str:
+    """The names of its program and of the thread, without numbers."""
+    try:
+        program, name = ((directory / "comm").read_text().strip() for directory in (task.parents[1], task))
+    except OSError:
+        return "threads that have ended"
+    if task.name == task.parents[1].name:
+        return f"{program}, main loop"
+    return f"{program}, {'other threads' if name == program else name.rstrip('-0123456789')}"

@@ -122,6 +122,8 @@ struct transport_ops {
 	 * No event comes from it: a failure ends the stream at the next flush. NULL where that would save nothing.
 	 */
 	void (*fill)(struct stream *s, const struct wire_gap *gap);
+	/* Takes BYTES, which end with a frame, and sends them behind `out` without a copy. May be NULL. 0 or -ENOMEM. */
+	int (*give)(struct stream *s, struct wire_writer *bytes);
 	void (*flush)(struct stream *s);
 	/* Bytes not yet taken by the layer below. */
 	size_t (*backlog)(const struct stream *s);

@@ -14,6 +14,7 @@
 #include "cfsd/service/readers.h"
 #include "cfsd/store/checksum.h"
 #include "cfsd/store/damage.h"
+#include "common/cleanup.h"
 #include "fs/inode/dentry.h"
 #include "fs/ops/content.h"
 
@@ -23,7 +24,8 @@ struct replica_read {
 	struct rpc_req *rq;
 	struct msg_read_replica_req msg;
 	bool is_object; /* It never changes, so any intact replica that has it may answer. */
-	uint8_t bytes[];
+	size_t nr_loaded; /* of its bytes, which a reader thread has read and nobody has checked */
+	uint8_t *bytes;
 };
 
 /* A last replica serves on after a failed sync, and its objects were synced before that. */
@@ -58,7 +60,10 @@ static ssize_t read_file(struct replica_read *rd, bool may_not_wait)
 	len = m->off < in.size ? (size_t)MIN(m->len, in.size - m->off) : 0;
 	store_damage(v->store)->undecided.ino = 0;
 	store_checksums(v->store)->is_nonblocking = may_not_wait;
+	store_checksums(v->store)->loaded = (struct loaded_bytes){ m->ino, m->off, rd->nr_loaded,
+								   rd->bytes };
 	r = len ? content_read(&env, &in, rd->bytes, len, m->off) : 0;
+	store_checksums(v->store)->loaded.len = 0;
 	store_checksums(v->store)->is_nonblocking = false;
 	/* An object was synced, so a block that fails its checksum is no unsynced write. */
 	if (!r && rd->is_object && store_damage(v->store)->undecided.ino)
@@ -68,12 +73,17 @@ static ssize_t read_file(struct replica_read *rd, bool may_not_wait)
 
 static void answer(struct replica_read *rd, ssize_t n)
 {
-	const struct wire_blob data = { rd->bytes, (uint32_t)MAX(n, 0) };
+	struct wire_writer bytes = { .buf = rd->bytes,
+				     .len = (size_t)MAX(n, 0),
+				     .cap = rd->msg.len };
+	const struct wire_blob data = wire_blob_of(&bytes);
 
 	if (rd->is_object)
-		rpc_reply(rd->rq, (int)MIN(n, 0), &(struct msg_object_get_rep){ data });
+		rpc_reply_giving(rd->rq, (int)MIN(n, 0), &(struct msg_object_get_rep){ data },
+				 &bytes);
 	else
-		rpc_reply(rd->rq, (int)MIN(n, 0), &(struct msg_read_replica_rep){ data });
+		rpc_reply_giving(rd->rq, (int)MIN(n, 0), &(struct msg_read_replica_rep){ data },
+				 &bytes);
 	free(rd);
 }
 
@@ -82,8 +92,10 @@ static void prefetch(void *ctx)
 {
 	struct replica_read *rd = ctx;
 	struct data *d = store_data(rd->v->store);
+	const ssize_t n = d->ops->read(d, rd->msg.ino, rd->bytes, rd->msg.len, rd->msg.off);
 
-	d->ops->read(d, rd->msg.ino, rd->bytes, rd->msg.len, rd->msg.off);
+	if (rd->is_object && n > 0)
+		rd->nr_loaded = (size_t)n;
 }
 
 static void prefetched(void *ctx)
@@ -100,7 +112,8 @@ static void begin_read(struct volume *v, struct rpc_req *rq, const struct msg_re
 		       bool is_object)
 {
 	bool is_valid = m->len <= WIRE_BLOB_MAX && m->off <= INODE_SIZE_MAX;
-	struct replica_read *rd = is_valid ? malloc(sizeof(*rd) + m->len) : NULL;
+	_cleanup_free_ uint8_t *bytes = is_valid ? malloc(MAX(m->len, 1)) : NULL;
+	struct replica_read *rd = bytes ? malloc(sizeof(*rd)) : NULL;
 	ssize_t n;
 
 	if (!rd) {
@@ -111,7 +124,8 @@ static void begin_read(struct volume *v, struct rpc_req *rq, const struct msg_re
 				     .v = v,
 				     .rq = rq,
 				     .msg = *m,
-				     .is_object = is_object };
+				     .is_object = is_object,
+				     .bytes = TAKE_PTR(bytes) };
 	n = read_file(rd, !is_object || v->svc->conf.readers);
 	if (n != -EAGAIN || !v->svc->conf.readers || readers_do(v->svc->readers, &rd->job) < 0) {
 		answer(rd, n);

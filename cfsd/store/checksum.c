@@ -361,13 +361,22 @@ struct block_check checksum_check_or_correct(const struct checksums *c,
 	return (struct block_check){ BLOCK_GOOD, true, wanted };
 }
 
+static bool is_loaded(const struct loaded_bytes *l, uint64_t ino, const void *buf, size_t len,
+		      uint64_t off)
+{
+	return l->len && ino == l->ino && off >= l->off && off + len <= l->off + l->len &&
+	       buf == l->at + (off - l->off);
+}
+
 ssize_t checksums_read_raw(const struct checksums *c, uint64_t ino, uint64_t first, size_t nr,
 			   void *buf)
 {
 	const struct data_ops *ops = c->data->ops;
 	uint64_t off = first * BLOCK_SIZE;
 	size_t len = nr * BLOCK_SIZE;
-	ssize_t n = c->is_nonblocking && ops->read_now ?
+	ssize_t n = is_loaded(&c->loaded, ino, buf, len, off) ?
+			    (ssize_t)len :
+		    c->is_nonblocking && ops->read_now ?
 			    ops->read_now(c->data, ino, buf, len, off) :
 			    ops->read(c->data, ino, buf, len, off);
 

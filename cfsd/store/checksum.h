@@ -43,6 +43,12 @@ struct checksums {
 	uint32_t generation; /* counts the losses of writes; rows of an earlier one are unconfirmed
 			      */
 	bool is_nonblocking; /* a read that would wait for the disk gives -EAGAIN */
+	/* Bytes that were just read from a file that never changes. Reading them in place is free.
+	 */
+	struct loaded_bytes {
+		uint64_t ino, off, len;
+		const uint8_t *at;
+	} loaded;
 };
 
 /* From best to worst. */

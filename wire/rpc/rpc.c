@@ -200,6 +200,15 @@ static void pack_if_it_pays(struct rpc_conn *conn, struct wire_writer *w, size_t
 	pack_measured(&conn->gauge, raw, w->len - start, uv_hrtime() - begun);
 }
 
+/* True if the stream has taken the buffer that has the bytes of GAP, at the end of W. */
+static bool give_gap(struct rpc_conn *conn, const struct wire_writer *w, const struct wire_gap *gap)
+{
+	struct wire_writer *given = conn->rpc->given;
+
+	return given && conn->ops->give && gap->at == w->len && gap->bytes.p == given->buf && gap->bytes.len == given->len &&
+	       !conn->ops->give(conn->stream, given);
+}
+
 /* Appends a frame to what the stream has to send. Without ENCODE it has no body. */
 static int put_frame(struct rpc_conn *conn, struct frame_header *h, int (*encode)(struct wire_writer *w, const void *msg), const void *msg)
 {
@@ -210,15 +219,18 @@ static int put_frame(struct rpc_conn *conn, struct frame_header *h, int (*encode
 	int r;
 
 	w->level = conn->rpc->level;
-	w->gap = ops->fill ? &gap : NULL;
+	w->gap = ops->fill || conn->rpc->given ? &gap : NULL;
 	if (encode)
 		encode(w, msg);
 	w->gap = NULL;
 	pack_if_it_pays(conn, w, start, &gap, h);
 	r = frame_end_with_gap(w, start, gap.bytes.len, h);
-	if (!r && gap.bytes.len)
-		ops->fill(conn->stream, &gap);
-	return r;
+	if (r || !gap.bytes.len || give_gap(conn, w, &gap))
+		return r;
+	if (!ops->fill)
+		return wire_fill_gap(w, &gap);
+	ops->fill(conn->stream, &gap);
+	return 0;
 }
 
 static int send_frame(struct rpc_conn *conn, enum frame_kind kind, const struct msg_info *info, uint64_t id,
@@ -377,6 +389,18 @@ void rpc_reply(struct rpc_req *rq, int status, const void *rep)
 	}
 	free(rq->frame);
 	free(rq);
+}
+
+void rpc_reply_giving(struct rpc_req *rq, int status, const void *rep, struct wire_writer *bytes)
+{
+	struct rpc *rpc = rq->conn ? rq->conn->rpc : NULL;
+
+	if (rpc)
+		rpc->given = bytes;
+	rpc_reply(rq, status, rep);
+	if (rpc)
+		rpc->given = NULL;
+	wire_writer_release(bytes);
 }
 
 static void serve_latencies(void *latencies, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)

@@ -201,6 +201,8 @@ int rpc_send(struct rpc_conn *conn, enum msg_type type, const void *msg);
 
 /* Answers RQ and frees it. STATUS 0 with REP (NULL when the reply has no fields), or a negative errno. */
 void rpc_reply(struct rpc_req *rq, int status, const void *rep);
+/* The same for a reply whose last field is all of BYTES. Takes them, which saves a copy. */
+void rpc_reply_giving(struct rpc_req *rq, int status, const void *rep, struct wire_writer *bytes);
 /* Gives RQ to its handler once more, as if it had just come: it was too early. Frees it when its connection is gone. */
 void rpc_req_again(struct rpc_req *rq);
 struct rpc_conn *rpc_req_conn(const struct rpc_req *rq); /* NULL when it went away meanwhile */

@@ -14,6 +14,7 @@
 
 #include "common/log.h"
 #include "common/mailbox.h"
+#include "wire/buffer_queue.h"
 #include "wire/rpc/rpc_internal.h"
 
 /* The ids of a branch's calls begin with its number, by which the trunk knows whose a reply is. */
@@ -28,6 +29,7 @@ struct rpc_twin {
 	/* of the branch's thread */
 	struct rpc_conn *conn; /* NULL: closed */
 	struct wire_writer out;
+	struct buffer_queue later; /* behind `out`, once that is large */
 	/* constant */
 	struct rpc *branch;
 	struct rpc_peer peer;
@@ -42,6 +44,8 @@ struct letter {
 	void *data;
 	size_t len;
 	int err;
+	struct wire_writer out; /* These two were a twin's. */
+	struct buffer_queue later;
 	struct rpc_twin *twin;
 };
 
@@ -91,22 +95,25 @@ static void look_again(struct rpc_due *due)
 	look(t);
 }
 
-/* Bulk data is encrypted straight from the letter, as far as the socket takes it. */
-static int append_letter(struct rpc_conn *real, const struct letter *l)
+/* Bulk data is encrypted straight from the letter. */
+static int append_letter(struct rpc_conn *real, struct wire_writer *bytes)
 {
-	struct wire_writer *out = real->ops->out(real->stream);
-
-	if (l->len < WIRE_GAP_MIN || !real->ops->fill)
-		return wire_put_bytes(out, l->data, l->len);
-	real->ops->fill(real->stream, &(struct wire_gap){ out->len, { l->data, (uint32_t)l->len } });
-	return 0;
+	if (bytes->len < WIRE_GAP_MIN || !real->ops->give)
+		return wire_put_bytes(real->ops->out(real->stream), bytes->buf, bytes->len);
+	return real->ops->give(real->stream, bytes);
 }
 
+/* All at once, because a frame may lie in two buffers. */
 static void send_bytes(struct rpc_twin *t, const struct letter *l)
 {
 	struct rpc_conn *real = t->real;
+	struct wire_writer bytes = l->out;
+	struct buffer_queue later = l->later;
+	int r = real ? append_letter(real, &bytes) : 0;
 
-	if (real && !append_letter(real, l)) {
+	while (real && !r && buffer_queue_take(&later, &bytes))
+		r = append_letter(real, &bytes);
+	if (real && !r) {
 		rpc_mark_dirty(real);
 		if (l->len >= PACK_MIN && real->ops->pace)
 			t->pace = real->ops->pace(real->stream);
@@ -115,7 +122,8 @@ static void send_bytes(struct rpc_twin *t, const struct letter *l)
 		rpc_conn_fail(real, -ENOMEM);
 	}
 	t->bytes_out -= l->len;
-	free(l->data);
+	wire_writer_release(&bytes);
+	buffer_queue_release(&later);
 }
 
 static void part(struct rpc_twin *t)
@@ -139,25 +147,34 @@ static void close_real(struct rpc_twin *t, const struct letter *l)
 
 static struct wire_writer *twin_out(struct stream *s)
 {
-	return &((struct rpc_twin *)s)->out;
+	struct rpc_twin *t = (struct rpc_twin *)s;
+
+	return buffer_queue_out(&t->later, &t->out);
+}
+
+static int twin_give(struct stream *s, struct wire_writer *bytes)
+{
+	return buffer_queue_add(&((struct rpc_twin *)s)->later, bytes);
 }
 
 static void twin_flush(struct stream *s)
 {
 	struct rpc_twin *t = (struct rpc_twin *)s;
+	const size_t len = t->out.len + buffer_queue_bytes(&t->later);
 
-	if (!t->out.len)
+	if (!len)
 		return;
-	t->bytes_out += t->out.len;
-	post(t->branch->trunk_mailbox, t, (struct letter){ .fn = send_bytes, .data = t->out.buf, .len = t->out.len });
+	t->bytes_out += len;
+	post(t->branch->trunk_mailbox, t, (struct letter){ .fn = send_bytes, .len = len, .out = t->out, .later = t->later });
 	wire_writer_init(&t->out);
+	t->later = (struct buffer_queue){ 0 };
 }
 
 static size_t twin_backlog(const struct stream *s)
 {
 	const struct rpc_twin *t = (const struct rpc_twin *)s;
 
-	return t->out.len + t->bytes_out + (size_t)t->backlog;
+	return t->out.len + buffer_queue_bytes(&t->later) + t->bytes_out + (size_t)t->backlog;
 }
 
 static uint64_t twin_pace(struct stream *s)
@@ -173,6 +190,7 @@ static uint32_t twin_silence(const struct stream *s)
 static void free_conn(struct rpc_twin *t, const struct letter *l)
 {
 	wire_writer_release(&t->out);
+	buffer_queue_release(&t->later);
 	rpc_unref(t->branch);
 	free(l->data);
 	twin_unref(t);
@@ -192,6 +210,7 @@ static void twin_close(struct stream *s)
 static const struct transport_ops twin_ops = {
 	.name = "twin",
 	.out = twin_out,
+	.give = twin_give,
 	.flush = twin_flush,
 	.backlog = twin_backlog,
 	.pace = twin_pace,

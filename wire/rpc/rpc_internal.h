@@ -87,6 +87,7 @@ struct rpc {
 	struct rpc_self self;
 	struct transport *transport;
 	struct packer *packer;
+	struct wire_writer *given; /* during rpc_reply_giving() */
 	struct rpc_service *services; /* one per row of the message table */
 	struct rpc_conn_events accept_events;
 	void *accept_ctx;

@@ -124,11 +124,6 @@ static int adopt(struct transport *base, int fd, stream_accepted accepted, void 
 	return 0;
 }
 
-static struct wire_writer *out(struct stream *s)
-{
-	return &s->plain;
-}
-
 static bool tls_session(const struct stream *s, struct former_keys *ret_former, uint8_t ret_binding[32])
 {
 	if (!s->tls || !s->secured)
@@ -194,8 +189,9 @@ static const struct transport_ops tcp_ops = {
 	.restart = tcp_stream_restart,
 	.descriptor = descriptor,
 	.adopt = adopt,
-	.out = out,
+	.out = tcp_stream_out,
 	.fill = tcp_stream_fill,
+	.give = tcp_stream_give,
 	.flush = tcp_stream_flush,
 	.backlog = tcp_stream_backlog,
 	.has_large_buffers = tcp_stream_has_large_buffers,

@@ -8,6 +8,7 @@
 
 #include <uv.h>
 
+#include "wire/buffer_queue.h"
 #include "wire/rdma/switchover.h"
 #include "wire/tls/tls_stream.h"
 #include "wire/transport.h"
@@ -51,6 +52,7 @@ struct stream {
 	struct tls_stream *tls;
 	struct wire_writer plain, wire, sending;
 	size_t plain_done; /* of it, in `wire` already */
+	struct buffer_queue later; /* what is sent after `plain` */
 	int fill_error;	   /* A frame is torn, so nothing more may be sent. */
 	uint64_t pace; /* of the link, bytes a second */
 	bool is_silent; /* accepted, and not a byte has come: there is no TLS yet */
@@ -88,6 +90,8 @@ int tcp_stream_new_local(struct tcp *t, struct stream **ret_s);
 void tcp_stream_start(struct stream *s);
 /* Nothing comes any more; tells the user once. */
 void tcp_stream_end(struct stream *s, int err, const char *reason);
+struct wire_writer *tcp_stream_out(struct stream *s);
+int tcp_stream_give(struct stream *s, struct wire_writer *bytes);
 void tcp_stream_fill(struct stream *s, const struct wire_gap *gap);
 void tcp_stream_flush(struct stream *s);
 void tcp_stream_close(struct stream *s);

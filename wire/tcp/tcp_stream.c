@@ -6,6 +6,7 @@
  * these to the kernel; what the kernel does not take waits in `sending`, under one uv_write, and `plain` grows meanwhile,
  * so that many small messages become one record and one system call. `sending` is not touched until it was taken: `wire`
  * may grow at any time, by what TLS answers of its own accord. A large blob passes `plain` by, for as long as the kernel takes it.
+ * Once `plain` is large, further frames wait in `later`.
  *
  * Receiving: ciphertext comes into one buffer shared by all streams of the loop and is decrypted straight into the frame at hand.
  *
@@ -85,20 +86,25 @@ static ssize_t try_write(struct stream *s, uint8_t *p, size_t len)
 	return r == UV_EAGAIN ? 0 : r;
 }
 
-/*
- * What has been sent leaves the front once it is more than what is left: amortized, every byte moves at most once. None does while the
- * kernel takes them.
- */
-static void compact_plain(struct stream *s)
+/* When all of `plain` has been sent, the next buffer takes its place. */
+static void renew_plain(struct stream *s)
 {
-	if (s->plain_done == s->plain.len) {
+	while (s->plain_done == s->plain.len) {
+		s->plain_done = 0;
 		empty(&s->plain);
-		s->plain_done = 0;
-	} else if (s->plain_done > SLICE_SIZE && s->plain_done > s->plain.len / 2) {
-		s->plain.len -= s->plain_done;
-		memmove(s->plain.buf, s->plain.buf + s->plain_done, s->plain.len);
-		s->plain_done = 0;
+		if (!buffer_queue_take(&s->later, &s->plain))
+			return;
 	}
+}
+
+struct wire_writer *tcp_stream_out(struct stream *s)
+{
+	return buffer_queue_out(&s->later, &s->plain);
+}
+
+int tcp_stream_give(struct stream *s, struct wire_writer *bytes)
+{
+	return buffer_queue_add(&s->later, bytes);
 }
 
 static int put_on_wire(struct stream *s, const uint8_t *p, size_t len)
@@ -114,6 +120,14 @@ static int fill_wire(struct stream *s)
 
 	if (!n || !s->secured)
 		return 0;
+	/* A Unix socket needs no encryption, and takes a large buffer as it is. */
+	if (s->is_local && !s->plain_done && n == SLICE_SIZE) {
+		const struct wire_writer idle = s->wire;
+
+		s->wire = s->plain;
+		s->plain = idle;
+		return 1;
+	}
 	r = put_on_wire(s, s->plain.buf + s->plain_done, n);
 	if (r < 0)
 		return r;
@@ -176,6 +190,7 @@ static int flush_step(struct stream *s)
 
 	if (s->fill_error)
 		return s->fill_error;
+	renew_plain(s);
 	/* A thread encrypts the next slice while the loop sends this one. */
 	if (tcp_offload_send(s))
 		return s->wire.len ? send_wire(s) : 0;
@@ -189,7 +204,7 @@ void tcp_stream_flush(struct stream *s)
 
 	while (r > 0 && !s->write_pending && !s->ended)
 		r = flush_step(s);
-	compact_plain(s);
+	renew_plain(s);
 	if (r < 0)
 		tcp_stream_end(s, r, uv_strerror(r));
 }
@@ -213,13 +228,14 @@ static int send_from_source(struct stream *s, struct wire_gap *gap)
 
 void tcp_stream_fill(struct stream *s, const struct wire_gap *gap)
 {
-	bool may_send = s->secured && !s->write_pending && !s->ended && !s->closing && !s->fill_error &&
+	struct wire_writer *out = buffer_queue_last(&s->later) ?: &s->plain;
+	bool may_send = out == &s->plain && s->secured && !s->write_pending && !s->ended && !s->closing && !s->fill_error &&
 			!s->offload && !tcp_offload_is_allowed(s);
 	struct wire_gap left = *gap;
 	int r = may_send && gap->at - s->plain_done <= SLICE_SIZE ? send_from_source(s, &left) : 0;
 
 	if (r >= 0)
-		r = wire_fill_gap(&s->plain, &left);
+		r = wire_fill_gap(out, &left);
 	if (r < 0 && !s->fill_error)
 		s->fill_error = r;
 }
@@ -227,7 +243,7 @@ void tcp_stream_fill(struct stream *s, const struct wire_gap *gap)
 size_t tcp_stream_backlog(const struct stream *s)
 {
 	return s->plain.len - s->plain_done + s->wire.len + s->sending.len + s->marker_backlog + tcp_offload_backlog(s) +
-	       tcp_paths_backlog(s);
+	       tcp_paths_backlog(s) + buffer_queue_bytes(&s->later);
 }
 
 bool tcp_stream_has_large_buffers(const struct stream *s)
@@ -439,6 +455,7 @@ static void stream_closed(uv_handle_t *h)
 	if (s->ev)
 		s->ev->closed(s->ctx);
 	tls_stream_free(s->tls);
+	buffer_queue_release(&s->later);
 	wire_writer_release(&s->plain);
 	wire_writer_release(&s->wire);
 	wire_writer_release(&s->sending);

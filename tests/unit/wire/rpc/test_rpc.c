@@ -500,6 +500,47 @@ Test(rpc, a_large_blob_is_not_queued_while_the_kernel_takes_it)
 	cr_assert(run_until(&net, &nr_done, 1));
 }
 
+static uint8_t object[4 << 20];
+
+static void give_object(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	const struct msg_object_get_req *req = msg;
+	struct wire_writer bytes = { 0 };
+
+	(void)ctx;
+	conn->gauge = (struct pack_gauge){ .speed = 1, .per_mill = 1000 };
+	wire_put_bytes(&bytes, object, req->len);
+	rpc_reply_giving(rq, 0, &(struct msg_object_get_rep){ wire_blob_of(&bytes) }, &bytes);
+	cr_assert_null(bytes.buf);
+	cr_assert_geq(rpc_conn_backlog(conn), req->len);
+}
+
+static void take_object(void *nr_done, int status, const void *msg)
+{
+	const struct msg_object_get_rep *rep = msg;
+
+	cr_assert_eq(status, 0);
+	cr_assert_eq(rep->data.len, sizeof(object) >> *(unsigned *)nr_done * 7 % 13);
+	cr_assert(!memcmp(rep->data.p, object, rep->data.len));
+	++*(unsigned *)nr_done;
+}
+
+Test(rpc, replies_that_give_their_buffers_arrive_whole_and_in_order)
+{
+	enum { NR = 26 };
+	struct rpc_conn *conn = dial(&net);
+	unsigned nr_done = 0;
+
+	fill_unpackable(object, sizeof(object));
+	rpc_handle(net.server.rpc, MSG_object_get, give_object, NULL);
+	for (unsigned i = 0; i < NR; i++) {
+		const struct msg_object_get_req req = { .entry = "x", .len = (uint32_t)sizeof(object) >> i * 7 % 13 };
+
+		cr_assert_eq(rpc_call(conn, MSG_object_get, &req, 0, take_object, &nr_done), 0);
+	}
+	cr_assert(run_until(&net, &nr_done, NR));
+}
+
 Test(rpc, large_blobs_arrive_whole_however_much_of_them_the_kernel_takes)
 {
 	static const uint32_t sizes[] = { WIRE_GAP_MIN, WIRE_GAP_MIN + 1, (256 << 10) + 1, 1 << 20, 8 << 20, 70000, 1 << 20 };

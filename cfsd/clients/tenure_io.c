@@ -179,10 +179,13 @@ bool tenure_io_recall_for_stop(struct volume *v)
 /* Room is promised by keeping it free: is there enough for all tenures when BYTES more are gone, and a margin of one? */
 static bool has_room(struct volume *v, uint64_t bytes)
 {
+	const struct tenures *ts = &v->serving->tenures;
+	/* A mount that stores objects has more under way, and ships the bytes if that fails (fuse/delegation/window.h). */
+	const uint64_t shares = (uint64_t)tenures_count(ts) + 2 * (uint64_t)tenures_count_uploaders(ts) + 1;
 	struct op_env env = commit_env(v);
 	struct room_left left;
 
-	return !room_space(&env.room, env.view, &left) && left.users >= bytes + (tenures_count(&v->serving->tenures) + 1) * ROOM_OF_ONE;
+	return !room_space(&env.room, env.view, &left) && left.users >= bytes + shares * ROOM_OF_ONE;
 }
 
 /* Smaller changes come out of the margin, until the next tick looks. */

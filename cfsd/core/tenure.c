@@ -117,10 +117,23 @@ void tenure_note(struct tenures *ts, uint64_t session, enum tenure_mount mount)
 	t->since_ms = ts->clock_ms;
 }
 
-uint32_t tenure_note_upload(struct tenures *ts, struct tenure *t)
+static uint64_t period_of(const struct tenures *ts)
 {
 	enum { PERIOD_MS = 5000 };
-	const uint64_t period = 1 + ts->clock_ms / PERIOD_MS;
+
+	return 1 + ts->clock_ms / PERIOD_MS;
+}
+
+uint32_t tenures_count_uploaders(const struct tenures *ts)
+{
+	if (period_of(ts) != ts->upload_period)
+		return period_of(ts) == ts->upload_period + 1 ? ts->nr_uploaders : 0;
+	return ts->nr_uploaders > ts->nr_uploaders_before ? ts->nr_uploaders : ts->nr_uploaders_before;
+}
+
+uint32_t tenure_note_upload(struct tenures *ts, struct tenure *t)
+{
+	const uint64_t period = period_of(ts);
 
 	if (period != ts->upload_period) {
 		ts->nr_uploaders_before = period == ts->upload_period + 1 ? ts->nr_uploaders : 0;
@@ -129,7 +142,7 @@ uint32_t tenure_note_upload(struct tenures *ts, struct tenure *t)
 	}
 	ts->nr_uploaders += t->upload_period != period;
 	t->upload_period = period;
-	return ts->nr_uploaders > ts->nr_uploaders_before ? ts->nr_uploaders : ts->nr_uploaders_before;
+	return tenures_count_uploaders(ts);
 }
 
 void tenures_tick(struct tenures *ts, uint64_t ms)

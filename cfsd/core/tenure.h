@@ -57,6 +57,8 @@ struct tenure *tenure_alive(const struct tenures *ts, uint64_t id);
 /* The first one that is alive, or the next after T. */
 struct tenure *tenure_next(const struct tenures *ts, const struct tenure *t);
 unsigned tenures_count(const struct tenures *ts);
+/* The last result of tenure_note_upload(), until that is too old. */
+uint32_t tenures_count_uploaders(const struct tenures *ts);
 
 /* NULL: no memory. */
 struct tenure *tenure_find_or_add(struct tenures *ts, uint64_t session);

@@ -20,6 +20,13 @@ enum {
 	TICK_MS = 100,
 	PING_MS = 300, /* TCP notices a dead machine only while it has something to send. */
 	POST_AGAIN_US = 1000,
+	/*
+	 * Puts that shared the link would all arrive at once, and leave it idle while they are
+	 * replicated. So they take turns. A node that is slow to take one holds a turn only so
+	 * long.
+	 */
+	TURNS = 2,
+	TURN_MS = 2000,
 };
 
 /* An event loop with connections to nodes. It is the caller's, or that of a thread. */
@@ -39,6 +46,8 @@ struct transfers {
 	struct sender *own;
 	struct sender *threads[TRANSFER_THREADS_MAX];
 	struct mailbox *results;
+	struct transfer *puts; /* that have a turn, followed by those that wait for one */
+	uv_timer_t turn_timer;
 	struct peers_conf peers;
 	struct transfer_threads conf;
 };
@@ -55,6 +64,11 @@ struct transfer {
 	transfer_done done;
 	void *ctx;
 	struct transfer **handle;
+	struct transfers *all;
+	bool takes_turn; /* constant */
+	bool is_in_line;
+	uint64_t turn_ends_ms; /* 0: it has not begun */
+	struct transfer *line_prev, *line_next;
 	/* The sender's, which hands `result` over when it sets `has_ended`: */
 	struct transfer_result result;
 	bool has_ended;
@@ -83,10 +97,59 @@ static void post(struct mailbox *to, mailbox_fn fn, void *arg)
 
 /* ---- the caller's side ---- */
 
+static void begin(void *arg);
+
+static void hand_to_sender(struct transfer *t)
+{
+	t->refs++;
+	post(t->sender->inbox, begin, t);
+}
+
+static void on_turn_timer(uv_timer_t *timer);
+
+static void give_turns(struct transfers *all)
+{
+	const uint64_t now_ms = uv_now(all->turn_timer.loop);
+	struct transfer *t = all->puts;
+
+	for (int i = 0; t && i < TURNS; i++, t = t->line_next) {
+		if (t->turn_ends_ms)
+			continue;
+		t->turn_ends_ms = now_ms + TURN_MS;
+		hand_to_sender(t);
+	}
+	if (t)
+		uv_timer_start(&all->turn_timer, on_turn_timer,
+			       MAX(all->puts->turn_ends_ms, now_ms) - now_ms, 0);
+	else
+		uv_timer_stop(&all->turn_timer);
+}
+
+static void leave_line(struct transfer *t)
+{
+	if (!t->is_in_line)
+		return;
+	t->is_in_line = false;
+	DL_DELETE2(t->all->puts, t, line_prev, line_next);
+	give_turns(t->all);
+}
+
+static void on_turn_timer(uv_timer_t *timer)
+{
+	leave_line(((struct transfers *)timer->data)->puts);
+}
+
+static void note_arrival(void *arg)
+{
+	leave_line(arg);
+	unref(arg);
+}
+
 static void deliver(void *arg)
 {
 	struct transfer *t = arg;
 
+	leave_line(t);
 	if (!t->is_cancelled) {
 		*t->handle = NULL;
 		atomic_fetch_sub(&t->refs, 1);
@@ -104,6 +167,7 @@ void transfer_cancel(struct transfer **handle)
 	pthread_mutex_lock(&t->data_lock);
 	t->is_cancelled = true;
 	pthread_mutex_unlock(&t->data_lock);
+	leave_line(t);
 	unref(t);
 }
 
@@ -217,6 +281,22 @@ static void watch_waiting(uv_timer_t *timer)
 		uv_timer_stop(timer);
 }
 
+static void arrived(void *ctx, int status, const void *rep)
+{
+	struct transfer *t = ctx;
+
+	(void)status, (void)rep;
+	post(t->sender->outbox, note_arrival, t);
+}
+
+/* The node answers a ping as soon as it has received everything before it. */
+static void await_arrival(struct transfer *t, struct rpc_conn *conn)
+{
+	t->refs++;
+	if (rpc_call(conn, MSG_ping, &(struct msg_ping_req){ 0 }, TRANSFER_ANSWER_MS, arrived, t))
+		arrived(t, 0, NULL);
+}
+
 static void connected(void *ctx, int status, struct rpc_conn *conn)
 {
 	struct transfer *t = ctx;
@@ -227,6 +307,8 @@ static void connected(void *ctx, int status, struct rpc_conn *conn)
 		unref(t);
 		return;
 	}
+	if (t->takes_turn)
+		await_arrival(t, conn);
 	t->is_sent = true;
 	t->pinged_ms = uv_now(s->timer.loop);
 	DL_APPEND(s->waiting, t);
@@ -334,13 +416,20 @@ int transfer_start(struct transfers *all, const struct config *c, uint32_t node,
 				.config = config_ref(c),
 				.node = node,
 				.rq = *rq,
-				.refs = 2,
+				.refs = 1,
+				.all = all,
 				.data_lock = PTHREAD_MUTEX_INITIALIZER,
 				.done = done,
 				.ctx = ctx,
 				.handle = handle };
 	*handle = t;
-	post(t->sender->inbox, begin, t);
+	t->is_in_line = t->takes_turn = rq->verb == OBJECT_PUT && t->sender != all->own;
+	if (t->takes_turn) {
+		DL_APPEND2(all->puts, t, line_prev, line_next);
+		give_turns(all);
+	} else {
+		hand_to_sender(t);
+	}
 	return 0;
 }
 
@@ -360,6 +449,8 @@ int transfers_new(const struct peers_conf *peers, const struct transfer_threads 
 	own->timer.data = own;
 	*all = (struct transfers){ .own = TAKE_PTR(own), .peers = *peers, .conf = *threads };
 	all->conf.nr = MIN(threads->nr, TRANSFER_THREADS_MAX);
+	uv_timer_init(rpc_loop(peers->rpc), &all->turn_timer);
+	all->turn_timer.data = all;
 	*ret_transfers = TAKE_PTR(all);
 	return 0;
 }
@@ -378,7 +469,7 @@ void transfers_free(struct transfers *all)
 	mailbox_free(all->results);
 	peers_free(all->own->peers);
 	uv_close((uv_handle_t *)&all->own->timer, handle_free_owner);
-	free(all);
+	uv_close((uv_handle_t *)&all->turn_timer, handle_free_owner);
 }
 
 struct peers *transfers_peers(const struct transfers *all)

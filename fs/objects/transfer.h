@@ -52,7 +52,7 @@ int transfer_start(struct transfers *all, const struct config *c, uint32_t node,
 		   struct transfer **handle);
 /* DONE is not called, and rq->data is no longer read. *HANDLE may be NULL. */
 void transfer_cancel(struct transfer **handle);
-/* False while it waits for a connection. */
+/* False while it waits for its turn or for a connection. */
 bool transfer_is_sent(const struct transfer *t);
 
 #endif

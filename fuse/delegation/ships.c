@@ -11,6 +11,7 @@
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/log.h"
+#include "fuse/delegation/window.h"
 #include "fuse/objects/upload.h"
 #include "fuse/restart/cargo.h"
 
@@ -21,8 +22,6 @@
 enum { GATHER_MS = 4, GATHERS_MAX = 3, COMPANY = 8 };
 /* Bulk writes wait longer, so that they fill an object. A ship waits at most UPLOAD_MS for that to be stored. */
 enum { BULK_GATHERS_MAX = 25, BULK_BYTES = 8 << 10, UPLOAD_MS = 15000, NOTICE_MS = 300 };
-/* The server keeps room for OWN_SHIPS_MAX ships, each of which may end with a write of the largest size. */
-enum { LARGE_COUNTS = OWN_LARGE_SHIP_BYTES / (OWN_SHIP_BYTES + FILE_IO_MAX) };
 /* Not even a soft mount gives a ship up: its programs were answered. */
 #define NEVER_MS (UINT64_MAX / 2)
 
@@ -51,7 +50,7 @@ struct ships {
 	struct client_op notice;      /* under way while it has a request */
 	struct msg_ship_req notice_msg;
 	struct ship *under_way;	      /* by their numbers */
-	size_t nr_cargoes;	      /* A large one counts as LARGE_COUNTS. */
+	struct window window;
 	uint64_t lost_first, lost_last; /* numbers of the ships that were lost last; 0: none */
 };
 
@@ -113,14 +112,9 @@ int ships_refuse(struct fstree *t, const struct client_op *op)
 
 static const enum kept_kind cargo_kinds[] = { KEPT_CARGO, KEPT_LARGE_CARGO }; /* by `is_large` */
 
-static size_t count_of(bool is_large)
-{
-	return is_large ? LARGE_COUNTS : 1;
-}
-
 static void drop_cargo(struct ships *s, struct cargo *c)
 {
-	s->nr_cargoes -= count_of(c->is_large);
+	window_remove(&s->window, c->is_large);
 	kept_drop(s->t->m->kept, cargo_kinds[c->is_large], c);
 }
 
@@ -147,6 +141,8 @@ static void on_arrival(struct client_op *op, int status, const void *rep)
 	note_uploaders(t, rep);
 	if (status < 0 && !op->refusal && !client_is_gone(t->client))
 		lose(sh, strerror(-status));
+	if (sh->cargo && sh->cargo->is_large)
+		window_adapt(&t->ships->window, !status && sh->msg.parts.len, sh->launched_ms, uv_now(t->loop));
 	if (sh->cargo)
 		drop_cargo(t->ships, sh->cargo);
 	if (sh->msg.flags & SHIP_LAST) {
@@ -272,14 +268,15 @@ static struct cargo *add_cargo(struct ships *s, const struct txn *first)
 	const bool is_large = confwatch_config(m->watch)->level >= LARGE_CARGO_LEVEL && upload_is_bulk(s->t, first);
 	struct cargo *c;
 
-	if (s->nr_cargoes + count_of(is_large) > OWN_SHIPS_MAX)
+	if (!window_has_room(&s->window, is_large, uv_now(m->loop)))
 		return NULL;
 	c = is_large ? kept_add(m->kept, KEPT_LARGE_CARGO, s->t->fs) : NULL;
 	if (c)
 		c->is_large = true;
 	else
 		c = kept_add(m->kept, KEPT_CARGO, s->t->fs);
-	s->nr_cargoes += c ? count_of(c->is_large) : 0;
+	if (c)
+		window_add(&s->window, c->is_large);
 	__atomic_signal_fence(__ATOMIC_SEQ_CST); /* It counts once it has a number. */
 	return c;
 }
@@ -298,7 +295,7 @@ int ships_make_room(struct fstree *t, const struct txn *txn, uint64_t first_ino,
 	}
 	s->loading = add_cargo(s, txn);
 	if (!s->loading)
-		return s->nr_cargoes ? 0 : -ENOBUFS;
+		return s->window.used ? 0 : -ENOBUFS;
 	s->loading->number = ++t->kept->last_ship;
 	s->loading->first_ino = first_ino;
 	s->loading->end_ino = end_ino;
@@ -446,7 +443,7 @@ static void inherit(struct ships *s)
 	for (struct cargo *c = left_behind(t, 0); c; c = left_behind(t, c->number)) {
 		forget_unloaded(t, c);
 		cargo_recover(c);
-		s->nr_cargoes += count_of(c->is_large);
+		window_add(&s->window, c->is_large);
 		launch(s, c, 0, false);
 	}
 	if (t->kept->tenure)

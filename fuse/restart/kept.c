@@ -31,7 +31,7 @@ static const struct {
 	[KEPT_LOCK_USER] = { KEPT_LOCK_SIZE, 1 << 18 },
 	[KEPT_CARGO] = { sizeof(struct cargo), 8 * OWN_SHIPS_MAX, sizeof(struct cargo) - offsetof(struct cargo, keys) },
 	[KEPT_VIEW] = { sizeof(struct kept_view), (1 << (63 - JUNCTION_INO_BITS)) - 1 },
-	[KEPT_LARGE_CARGO] = { LARGE_CARGO_SIZE, 2 * OWN_SHIPS_MAX, LARGE_CARGO_SIZE - offsetof(struct cargo, keys) },
+	[KEPT_LARGE_CARGO] = { LARGE_CARGO_SIZE, 4 * OWN_SHIPS_MAX, LARGE_CARGO_SIZE - offsetof(struct cargo, keys) },
 };
 
 enum { FORGOTTEN_MAX = 65536 };

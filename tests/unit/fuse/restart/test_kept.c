@@ -132,7 +132,7 @@ Test(kept, has_the_size_of_19acdda_until_a_view_and_tolerates_more)
 
 Test(kept, finds_the_views_of_a_version_without_large_cargoes)
 {
-	const size_t large_cargoes = 4096 + (16 * (8 + (LARGE_CARGO_SIZE + 7ul) / 8 * 8) + 4095) / 4096 * 4096;
+	const size_t large_cargoes = 4096 + (32 * (8 + (LARGE_CARGO_SIZE + 7ul) / 8 * 8) + 4095) / 4096 * 4096;
 	int fd = memory();
 	struct kept *k;
 

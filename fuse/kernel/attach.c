@@ -19,6 +19,7 @@
 #include "common/mounts.h"
 #include "fuse/kernel/anondev.h"
 #include "fuse/kernel/blkdev.h"
+#include "fuse/kernel/handshake.h"
 #include "wire/fileop.h"
 
 #define RUN_DIR "/run/cfs"
@@ -116,7 +117,7 @@ static void widen_read_ahead(const char *dir, bool on_device)
 	snprintf(path, sizeof(path), "/sys/class/bdi/%u:%u%s/read_ahead_kb", major(dev), minor(dev), on_device ? "-fuseblk" : "");
 	fd = open(path, O_WRONLY | O_CLOEXEC);
 	if (fd >= 0)
-		dprintf(fd, "%u\n", FILE_IO_MAX >> 10);
+		dprintf(fd, "%u\n", HANDSHAKE_READS_AHEAD * FILE_IO_MAX >> 10);
 }
 
 int attach_fs(const char *source, const char *dir, unsigned long flags, const char *more, struct attach_device *device, int *ret_fd)

@@ -39,7 +39,7 @@ struct fuse_init_out handshake_answer(const struct fuse_init_in *in, uint32_t ma
 	return (struct fuse_init_out){
 		.major = FUSE_KERNEL_VERSION,
 		.minor = PROTOCOL_MINOR,
-		.max_readahead = max_io,
+		.max_readahead = HANDSHAKE_READS_AHEAD * max_io,
 		.flags = (uint32_t)flags,
 		.flags2 = (uint32_t)(flags >> 32),
 		.max_background = BACKGROUND_MAX,

@@ -10,6 +10,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* With fewer requests of the largest size, the server and the mount would work in turns. */
+enum { HANDSHAKE_READS_AHEAD = 2 };
+
 /* Released kernels define these, but the oldest headers that we build with do not. */
 #ifndef FUSE_HAS_EXPIRE_ONLY
 #define FUSE_HAS_EXPIRE_ONLY (UINT64_C(1) << 35)

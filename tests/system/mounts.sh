@@ -44,7 +44,7 @@ on node1 sh -ec 'mkdir /run/plain; mount -t fuse.cfs -o nosyncfs cfs /run/plain
 		ls $dir >/dev/null
 		bdi=/sys/class/bdi/$(mountpoint -d $dir)
 		test ! -d $bdi-fuseblk || bdi=$bdi-fuseblk
-		test "$(cat $bdi/read_ahead_kb)" = 1024
+		test "$(cat $bdi/read_ahead_kb)" = 2048
 	done
 	daemon=$(pgrep -xn mount.fuse.cfs); umount /run/plain; timeout 120 tail --pid $daemon -s 0.1 -f /dev/null' || fail "its window is another"
 

@@ -87,14 +87,14 @@ static void answer(struct replica_read *rd, ssize_t n)
 	free(rd);
 }
 
-/* On a reader's thread. */
+/* On a reader's thread. read_file() checks the file's version both before and after this. */
 static void prefetch(void *ctx)
 {
 	struct replica_read *rd = ctx;
 	struct data *d = store_data(rd->v->store);
 	const ssize_t n = d->ops->read(d, rd->msg.ino, rd->bytes, rd->msg.len, rd->msg.off);
 
-	if (rd->is_object && n > 0)
+	if (n > 0)
 		rd->nr_loaded = (size_t)n;
 }
 

@@ -43,7 +43,7 @@ struct checksums {
 	uint32_t generation; /* counts the losses of writes; rows of an earlier one are unconfirmed
 			      */
 	bool is_nonblocking; /* a read that would wait for the disk gives -EAGAIN */
-	/* Bytes that were just read from a file that never changes. Reading them in place is free.
+	/* Bytes that were just read from a file that has not changed. They are not read again.
 	 */
 	struct loaded_bytes {
 		uint64_t ino, off, len;

@@ -302,6 +302,7 @@ int serve(struct mount_conf *conf, int proc_fd, unsigned pid_bits)
 		channel_watch(d->proc.channel, affinity_request, d->affinity);
 	start_signals(d);
 	heap_keep(&d->heap, &d->loop);
+	heap_share();
 	log_info("mount", again ? "a new daemon has taken over %s" : "%s is mounted", conf->dir);
 	startup_report(NULL);
 	uv_run(&d->loop, UV_RUN_DEFAULT);

@@ -56,6 +56,11 @@ void heap_keep(struct heap *h, uv_loop_t *loop)
 	uv_timer_start(&h->timer, look, LOOK_MS, LOOK_MS);
 }
 
+void heap_share(void)
+{
+	mallopt(M_ARENA_MAX, 1);
+}
+
 void heap_release(struct heap *h)
 {
 	uv_close((uv_handle_t *)&h->timer, NULL);

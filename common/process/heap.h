@@ -17,6 +17,8 @@ struct heap {
 
 /* For the whole process. */
 void heap_keep(struct heap *h, uv_loop_t *loop);
+/* Makes all threads share one heap. The end of a thread's own heap is never given back. */
+void heap_share(void);
 /* Any thread has freed megabytes that it has held for long, so that no new page faults tell of them. */
 void heap_note_freed(void);
 /* H stays until the loop has run. */

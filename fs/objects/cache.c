@@ -8,6 +8,7 @@
 #include <utlist.h>
 
 #include "common/process/handle.h"
+#include "common/process/heap.h"
 
 enum {
 	AHEAD_BYTES = 48 << 20, /* Nothing is read ahead beyond so many unread bytes, */
@@ -64,6 +65,7 @@ static void drop_idle(uv_timer_t *timer)
 		if (!p->call && age_ms(p) >= IDLE_MS)
 			drop(cache, p);
 	}
+	heap_note_freed();
 	if (!cache->parts)
 		uv_timer_stop(timer);
 }

@@ -51,6 +51,10 @@ wait $!
 large node3 read /cluster/killed 96
 on node2 rm /cluster/steady /cluster/killed
 
+step "idle mounts give back the memory of their transfers"
+mount_mib() { on "$1" sh -c 'awk "/^RssAnon/ { print int(\$2 / 1024) }" /proc/$(pgrep -x mount.fuse.cfs)/status'; }
+for node in node3 node4; do eventually 60 "the mount of $node is small" holds "mount_mib $node" -le 10; done
+
 step "random changes, with snapshots and new primaries"
 on node1 cfs fs set root spread-after=1s
 for round in 1 2 3; do

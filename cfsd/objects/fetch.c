@@ -11,6 +11,7 @@
 #include "common/array.h"
 #include "common/log.h"
 #include "fs/objects/cache.h"
+#include "fs/objects/catalog.h"
 #include "fs/objects/missing.h"
 
 enum {
@@ -113,6 +114,15 @@ static bool was_reported(const struct volume *v, const struct wire_object *o)
 		(known.unlisted_bytes || missing_has(&known, o)));
 }
 
+/* A background job may ask for a copy that was deleted after the job had begun. */
+static bool is_still_needed(const struct volume *v, const struct wire_object *o)
+{
+	struct catalog_entry entry;
+	const int r = catalog_load(store_view(v->store), o, &entry);
+
+	return r ? r != -ENOENT : entry.object.copy == o->copy;
+}
+
 /* A data volume reports its own damage, and may yet repair it. A newer primary may have deleted O.
  */
 bool fetch_check_loss(struct volume *v, const struct wire_object *o, int status)
@@ -122,7 +132,7 @@ bool fetch_check_loss(struct volume *v, const struct wire_object *o, int status)
 
 	if (status != -ENOENT && status != -ENXIO && (status != -EIO || !is_tier))
 		return false;
-	if (!volume_may_answer(v))
+	if (!volume_may_answer(v) || !is_still_needed(v, o))
 		return true;
 	note_missing(v, o);
 	if (s->lost_ms && volume_now_ms(v) < s->lost_ms + LOSS_MS)

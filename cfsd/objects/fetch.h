@@ -19,7 +19,7 @@ void fetch_release(struct fetched_parts *f);
 bool fetch_is_within(struct fetched_parts *f, uint64_t ms);
 /* The same for a request. A mount asks again by itself, so that its caller can be killed. */
 bool fetch_may_wait(struct request *r);
-/* Reports that O cannot be read for good, if STATUS says so. Then it returns true. */
+/* True if STATUS says that O cannot be read for good. Reports that, if a file still needs O. */
 bool fetch_check_loss(struct volume *v, const struct wire_object *o, int status);
 /* A mount was told of PARTS, so they are not cold. */
 void fetch_note_told(struct volume *v, struct wire_blob parts);

@@ -23,3 +23,5 @@ timeout 1200 "$sim" --seed 151479570
 timeout 1200 "$sim" --seed 151487647
 # A restored replica lacks a deletion that is too recent for a note, and the status reports that.
 timeout 1200 "$sim" --seed 22 --scenario objects+restores-power/contents
+# A repack asks for an object whose last row has gone meanwhile.
+timeout 1200 "$sim" --seed 90 --scenario snapshots+object-ambush

@@ -10,7 +10,7 @@ from samples import interval
 QUIET = 0.1  # Others may use so much of one processor.
 COLOURS = ["#999999", "#e69f00", "#f0e442", "#0072b2", "#56b4e9", "#009e73", "#cc79a7", "#d55e00"]
 SMALL = ["create", "create_4k", "mkdir", "rename", "unlink", "read_4k"]
-PREVIOUS, OLDEST = "the first --also", "the second --also"  # The goals mean 7b423747 and 19acdda.
+PREVIOUS, OLDEST = "the first --also", "the second --also"  # The goals mean the last release and 19acdda.
 
 # Each is (rows, the column that CFS is held against, must, aim): how many times as fast CFS has to be.
 GOALS = [

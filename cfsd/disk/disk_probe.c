@@ -36,7 +36,7 @@ static int write_and_read(const char *path)
 
 int disk_probe_error(const char *dir)
 {
-	const char *path = PATH_JOIN(dir, "probe");
+	const char *path = PATH_JOIN(dir, DISK_PROBE_FILE);
 	const int r = write_and_read(path);
 
 	unlink(path);

@@ -8,6 +8,9 @@
 
 #include <stdbool.h>
 
+/* A probe makes this file and removes it, but a crash can leave it behind. */
+#define DISK_PROBE_FILE "probe"
+
 /* Writes a small file in DIR and reads it back from the disk. -EAGAIN: that gives an I/O error. */
 int disk_probe(const char *dir);
 /* The same without a log line: 0, -EIO or -EROFS. */

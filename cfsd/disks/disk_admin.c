@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <sys/vfs.h>
 
+#include "cfsd/disk/disk_probe.h"
 #include "cfsd/disks/disks_internal.h"
 #include "common/cleanup.h"
 #include "common/dir.h"
@@ -141,6 +142,8 @@ static const char *check_empty(const char *dir)
 			continue;
 		if (access(PATH_JOIN(dir, DISK_LABEL_FILE), F_OK) < 0)
 			return "it is not empty: name an empty directory on that disk";
+		if (!strcmp(e->d_name, DISK_PROBE_FILE))
+			continue;
 		if (strcmp(e->d_name, "fs") != 0 || rmdir(PATH_JOIN(dir, "fs")) < 0)
 			return "it has replicas from an earlier use: save them with cfs export, or "
 			       "empty it";

@@ -9,6 +9,7 @@
 #include <sys/param.h>
 #include <uv.h>
 
+#include "cfsd/disk/disk_probe.h"
 #include "cfsd/disks/disks_internal.h"
 #include "cfsd/disks/replica_copy.h"
 #include "cfsd/store/store.h"
@@ -356,7 +357,9 @@ static void release(struct disks *ds, uint32_t disk)
 	h->watcher = 0;
 	if (!h->error) {
 		pthread_mutex_unlock(&ds->lock);
-		if (!disk_label_check(&entry) && !rmdir(PATH_JOIN(entry.dir, "fs")) &&
+		if (!disk_label_check(&entry) &&
+		    (!unlink(PATH_JOIN(entry.dir, DISK_PROBE_FILE)) || errno == ENOENT) &&
+		    !rmdir(PATH_JOIN(entry.dir, "fs")) &&
 		    !unlink(PATH_JOIN(entry.dir, DISK_LABEL_FILE)))
 			file_sync_dir(entry.dir);
 		pthread_mutex_lock(&ds->lock);

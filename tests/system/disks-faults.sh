@@ -39,6 +39,7 @@ for point in copied renamed committed; do
 		break_disk node1 $disk
 		remount node1 $disk
 	done
+	on node1 touch "/run/$from/probe" # as if the power had failed during a probe of that disk
 	lab start node1
 	eventually 120 "the removal ends by itself" has_state node1 "/run/$from" ""
 	eventually 60 "the cluster is healthy" is_healthy

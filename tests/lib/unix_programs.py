@@ -157,6 +157,7 @@ def nvim():
     def evaluate(expression):
         return sh(f"nvim --clean -i NONE --headless --server /tmp/nvim --remote-expr '{expression}' 2>&1")
 
+    eventually(lambda: evaluate("6 * 7"), "42", "nvim's answer")
     # From version 0.9 on, the process in the terminal is a client, and its child is the editor.
     pid = sh(f"pgrep -P {shell.pid} nvim")
     for node in TOUR:

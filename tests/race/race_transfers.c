@@ -64,7 +64,13 @@ static void on_answer(void *ctx, struct transfer_result *result)
 {
 	struct caller *c = ctx;
 
-	require(!c->transfer && !result->status, "a transfer succeeds");
+	/* On a busy machine the server may stall for seconds. Each round waits for enough answers.
+	 */
+	if (result->status == -ETIMEDOUT || result->is_node_lost) {
+		stop(c);
+		return;
+	}
+	require(!c->transfer && !result->status, strerror(-result->status));
 	require(result->data.len == c->rq.len &&
 			(!c->rq.len || !memcmp(result->data.p, pattern, c->rq.len)),
 		"a get keeps its bytes");

@@ -504,15 +504,15 @@ static uint8_t object[4 << 20];
 
 static void give_object(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
-	const struct msg_object_get_req *req = msg;
+	const uint32_t len = ((const struct msg_object_get_req *)msg)->len;
 	struct wire_writer bytes = { 0 };
 
 	(void)ctx;
 	conn->gauge = (struct pack_gauge){ .speed = 1, .per_mill = 1000 };
-	wire_put_bytes(&bytes, object, req->len);
+	wire_put_bytes(&bytes, object, len);
 	rpc_reply_giving(rq, 0, &(struct msg_object_get_rep){ wire_blob_of(&bytes) }, &bytes);
 	cr_assert_null(bytes.buf);
-	cr_assert_geq(rpc_conn_backlog(conn), req->len);
+	cr_assert_geq(rpc_conn_backlog(conn), len);
 }
 
 static void take_object(void *nr_done, int status, const void *msg)

@@ -120,8 +120,9 @@ int guest_caller_socket(const struct guest *g, int fd)
 	_cleanup_close_ int sock = stub ? held_dup(&(struct held){ .pid = stub, .fd = fd }) : -1;
 	struct ucred peer;
 
+	/* The supervisor has made the socket for reports, and the stub that for the lock. */
 	if (getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){ sizeof(peer) }) ||
-	    (peer.pid != stub && peer.pid != tree_parent(stub)) || peer.uid != rights_owner(stub))
+	    peer.pid != (fd == FILE_REPORT_FD ? tree_parent(stub) : stub) || peer.uid != rights_owner(stub))
 		return -1;
 	return TAKE_FD(sock);
 }

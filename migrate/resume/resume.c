@@ -490,8 +490,9 @@ static int stop_for_lost_step(struct run *r)
 {
 	if (r->has_run)
 		kill_job(r);
-	print_error("cfs run: the job is stopped, because it may have run on without the result of "
-		    "a step: " DIRECT_STEP_REMEDY ". Then remove %s and submit it again\n",
+	print_error("cfs run: the job is stopped, because it has called Slurm's srun directly, "
+		    "during an interruption or after a restart: " DIRECT_STEP_REMEDY
+		    ". Then remove %s and submit it again\n",
 		    r->dir.path);
 	return EXIT_LOST;
 }

@@ -89,7 +89,7 @@ for name in requeued preempted; do must_give $name "start whole whole"; done
 step "a script that calls Slurm's srun by its path is stopped if it may lack a step's result"
 for name in direct direct-later; do
 	eventually 150 "$name has failed" is_in_state $name FAILED
-	as_ada grep -q "run on without the result of a step" $name/said || fail "$name does not say why"
+	as_ada grep -q "stopped, because it has called Slurm's srun directly" $name/said || fail "$name does not say why"
 done
 must_be "its warnings" "$(as_ada grep -c 'warning: .*srun directly' direct-later/said)" 1
 must_be "other warnings" "$(as_ada sh -c 'cat requeued/said preempted/said tasks/said' | grep -c 'srun directly' || :)" 0

@@ -50,6 +50,7 @@ enum {
 	REPORT_SAVE_FILES = 1 << 10, /* The job is stopped. `id` is 1 if local files count. */
 	REPORT_BY_MOUNT = 1 << 11, /* CFS has reported this name, in order and without merging. */
 	REPORT_OUTPUT_OPENED = 1 << 12, /* The job waits until its output file is up to date. */
+	REPORT_SRUN_STARTED = 1 << 13, /* `id` is its process group, or its pid if it has ended. */
 };
 
 struct file_report {

@@ -192,6 +192,17 @@ void job_written_allow_open(struct job_written *w)
 	memmove(w->opens, w->opens + 1, --w->nr_opens * sizeof(*w->opens));
 }
 
+static void report_srun(struct job_written *w, const struct fanotify_event_metadata *e)
+{
+	const pid_t group = getpgid(e->pid);
+	char path[PATH_MAX];
+
+	if (text_file_read_link(FD_PATH(e->fd), path, sizeof(path)) &&
+	    !strcmp(basename(path), "srun"))
+		report(w, (struct file_report){ REPORT_SRUN_STARTED,
+						(uint64_t)(group > 0 ? group : e->pid), "" });
+}
+
 /* The pid is that of our namespace, also of a process that has ended, and 0 for all others. */
 static void take_event(struct job_written *w, int group, char *event)
 {
@@ -202,7 +213,9 @@ static void take_event(struct job_written *w, int group, char *event)
 		hold_open(w, &e);
 		return;
 	}
-	if (e.pid > 1 && e.fd >= 0)
+	if (e.pid > 1 && e.fd >= 0 && e.mask & FAN_OPEN_EXEC)
+		report_srun(w, &e);
+	if (e.pid > 1 && e.fd >= 0 && e.mask & FAN_CLOSE)
 		report_event(w, 0, e.mask, e.fd, NULL);
 	if (e.mask & FAN_Q_OVERFLOW && group == w->contents)
 		w->error = -EOVERFLOW;
@@ -323,7 +336,8 @@ static int watch_mounts(struct job_written *w)
 			continue;
 		/* Other errors mean that the job cannot reach the mount either. */
 		if (!fanotify_mark(w->contents, FAN_MARK_ADD | FAN_MARK_MOUNT,
-				   w->reports ? FAN_CLOSE : FAN_CLOSE_WRITE, AT_FDCWD, e->dir))
+				   w->reports ? FAN_CLOSE | FAN_OPEN_EXEC : FAN_CLOSE_WRITE,
+				   AT_FDCWD, e->dir))
 			watch_names(w, e);
 		else if (errno == ENOSPC || errno == ENOMEM)
 			r = -errno;

@@ -20,6 +20,7 @@
 #include "common/text_file.h"
 #include "common/unix.h"
 #include "migrate/plan/replaced.h"
+#include "migrate/resume/real_step.h"
 
 enum {
 	READ_FILES_MAX = 100000,
@@ -203,6 +204,8 @@ static void take_report(struct file_watch *w, const struct file_report *r)
 											   0);
 	else if (r->flags & REPORT_OUTPUT_OPENED)
 		w->nr_opens++;
+	else if (r->flags & REPORT_SRUN_STARTED)
+		w->has_direct_step |= !real_step_has_started(w->dir->path, (pid_t)r->id);
 	else if (r->flags & REPORT_FAILED)
 		w->error = -(int)r->id;
 	else if (r->flags & REPORT_UNWATCHED)

@@ -14,6 +14,7 @@ struct file_watch {
 	uint64_t began_ns; /* The job has changed no file earlier in this run. */
 	bool has_run_steps; /* Slurm has started processes for it, whose files nobody reports. */
 	bool has_ended_step; /* Slurm's srun has exited. The reader resets this. */
+	bool has_direct_step; /* The job has started Slurm's srun without real_step_run(). */
 	bool has_used_tmp;
 	bool ignores_cluster_names; /* No line of the batch script runs again. */
 	unsigned nr_opens; /* of an output file, which wait for file_watch_allow_opens() */

@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/param.h>
 #include <sys/prctl.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -19,9 +19,10 @@
 #include "common/text_file.h"
 #include "migrate/resume/identity.h"
 
+/* It lists the process groups of the steps. */
 #define LOCK_FILE "cfs-bin/real-steps"
 
-enum { EXIT_NOT_RUN = 2, ASK_TRIES = 3, ASK_AGAIN_S = 5 };
+enum { EXIT_NOT_RUN = 2, ASK_TRIES = 3, ASK_AGAIN_S = 5, RECENT_GROUPS = 8192 };
 
 static int fail(const char *program)
 {
@@ -60,7 +61,7 @@ static void update_environment(const struct resume_owner *owner)
 }
 
 /* The child has a process group of its own, so that it gets no signal twice. */
-static int run_and_pass_signals(char **argv)
+static int run_and_pass_signals(int lock, char **argv)
 {
 	const pid_t parent = getpid();
 	sigset_t all, before;
@@ -72,8 +73,12 @@ static int run_and_pass_signals(char **argv)
 	sigprocmask(SIG_BLOCK, &all, &before);
 	child = fork();
 	if (!child) {
+		const pid_t group = getpid();
+
 		if (setpgid(0, 0) || prctl(PR_SET_PDEATHSIG, SIGKILL) || getppid() != parent)
 			_exit(EXIT_NOT_RUN);
+		if (write(lock, &group, sizeof(group)) != sizeof(group))
+			_exit(fail(*argv));
 		sigprocmask(SIG_SETMASK, &before, NULL);
 		_exit(execute(argv));
 	}
@@ -117,11 +122,11 @@ int real_step_run(const char *dir, char **argv)
 	if (!dir)
 		return execute(argv);
 	lock = open(PATH_JOIN(dir, LOCK_FILE), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
-	if (lock < 0 || flock(lock, LOCK_SH) || write(lock, "\n", 1) != 1)
+	if (lock < 0 || flock(lock, LOCK_SH))
 		return fail(*argv);
 	owner = identity_owner(dir);
 	update_environment(&owner);
-	status = run_and_pass_signals(argv);
+	status = run_and_pass_signals(lock, argv);
 	wait_while_job_ends(&owner);
 	return status;
 }
@@ -133,9 +138,15 @@ bool real_step_is_running(const char *dir)
 	return lock >= 0 && flock(lock, LOCK_EX | LOCK_NB);
 }
 
-uint64_t real_step_count(const char *dir)
+bool real_step_has_started(const char *dir, pid_t group)
 {
-	struct stat st;
+	_cleanup_close_ int fd = open(PATH_JOIN(dir, LOCK_FILE), O_RDONLY | O_CLOEXEC);
+	const off_t size = lseek(fd, 0, SEEK_END);
+	pid_t groups[RECENT_GROUPS];
+	const ssize_t len = pread(fd, groups, sizeof(groups), MAX(size - (off_t)sizeof(groups), 0));
 
-	return stat(PATH_JOIN(dir, LOCK_FILE), &st) ? 0 : (uint64_t)st.st_size;
+	for (ssize_t i = 0; i < len / (ssize_t)sizeof(*groups); i++)
+		if (groups[i] == group)
+			return true;
+	return false;
 }

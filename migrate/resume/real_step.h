@@ -7,7 +7,7 @@
 #define CFS_MIGRATE_RESUME_REAL_STEP_H
 
 #include <stdbool.h>
-#include <stdint.h>
+#include <sys/types.h>
 
 /*
  * Runs Slurm's program of the name ARGV[0], and returns its exit status. DIR is the job's
@@ -16,7 +16,7 @@
 int real_step_run(const char *dir, char **argv);
 /* Is a process of the job in real_step_run()? */
 bool real_step_is_running(const char *dir);
-/* How many times has the job been in real_step_run(), in all its runs? */
-uint64_t real_step_count(const char *dir);
+/* Has real_step_run() made the process group GROUP lately? */
+bool real_step_has_started(const char *dir, pid_t group);
 
 #endif

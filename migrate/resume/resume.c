@@ -81,7 +81,6 @@ struct run {
 	bool is_limit_handled;
 	bool has_lost_step; /* The script may have gone on without the result of a step. */
 	bool has_warned_of_step;
-	uint64_t nr_real_steps; /* of real_step_count(), when the last srun ended */
 	long warning_s; /* of batch_warning_seconds() */
 	int slurm_signal; /* Slurm has sent it to a whole script, which has not got it yet */
 	uint64_t signalled_ms; /* when the script last got such a signal; 0: never */
@@ -177,30 +176,23 @@ static uint64_t script_began_ns(const struct run *r)
 	return r->script_word ? 0 : r->slurm.began_ns;
 }
 
-/* The report of an srun that real_step_run() has started may come after that has returned. */
-static bool has_ended_direct_step(struct run *r)
-{
-	const uint64_t nr_before = r->nr_real_steps;
-
-	if (!r->watch.has_ended_step || !r->script_word)
-		return false;
-	r->watch.has_ended_step = false;
-	r->nr_real_steps = real_step_count(r->dir.path);
-	return r->nr_real_steps == nr_before && !real_step_is_running(r->dir.path);
-}
-
 /*
  * A script that calls Slurm's srun by its path gets past real_step_run(). So it runs on when Slurm
  * kills the step, and after a restart that srun has the nodes and the job id of the first run.
  */
-static void check_ended_step(struct run *r)
+static void check_direct_steps(struct run *r)
 {
-	struct slurm_state state;
+	const bool has_ended = r->watch.has_ended_step;
 
-	if (!has_ended_direct_step(r) || r->has_lost_step)
+	r->watch.has_ended_step = false;
+	if (!r->watch.has_direct_step || !r->script_word || r->has_lost_step)
 		return;
-	state = slurm_ask(&r->slurm);
-	r->has_lost_step = !r->is_fresh || slurm_is_interrupting(&state);
+	r->has_lost_step = !r->is_fresh;
+	if (r->is_fresh && has_ended) {
+		const struct slurm_state state = slurm_ask(&r->slurm);
+
+		r->has_lost_step = slurm_is_interrupting(&state);
+	}
 	if (r->has_lost_step)
 		resume_dir_mark_lost_step(&r->dir);
 	else if (!r->has_warned_of_step)
@@ -217,7 +209,7 @@ static void serve_files(struct run *r)
 	char problem[FILE_PROBLEM_MAX] = "";
 	const bool is_stopped = file_watch_read(&r->watch, &conf.saves_local);
 
-	check_ended_step(r);
+	check_direct_steps(r);
 	if (!is_stopped)
 		return;
 	if (r->watch.reopened || r->has_lost_step)
@@ -734,7 +726,6 @@ int resume_run(const struct resume_options *options)
 	}
 	if (resume_dir_has_lost_step(&r.dir))
 		return stop_for_lost_step(&r);
-	r.nr_real_steps = real_step_count(r.dir.path);
 	reports = file_watch_open(&r.watch, &r.dir);
 	if (reports >= 0 && !restore_files(&r))
 		return refuse_to_continue(&r);

@@ -57,6 +57,8 @@ TWO_TASKS="echo start >>result; until [ -e \$CFS_RESUME_DIR/checkpoint ]; do sle
 submit requeued 3 "$TWO_TASKS; sleep 5; cat part.* >>result" --ntasks 2 --nodelist node1
 submit direct 3 "${TWO_TASKS/srun/$SLURM/usr/bin/srun}; cat part.* >>result" --ntasks 2 --nodelist node1
 submit direct-later 1h "$SLURM/usr/bin/srun true; $PAUSE; $SLURM/usr/bin/srun touch result" --nodelist node1
+submit direct-beside 3 "srun -n 2 sh -c '$PAUSE' & until [ -e waits ]; do sleep 0.5; done
+	$SLURM/usr/bin/srun --overlap true; sleep 2; touch go; wait; echo end >result" --ntasks 2 --nodelist node1
 submit preempted 3 "$TWO_TASKS; cat part.* >>result" --ntasks 2 --nodelist node2
 submit warned 1h "#SBATCH --time=60 --signal=B:USR1@3600
 	trap 'echo warned >>result' USR1; $PAUSE; echo end >>result" --nodelist node1
@@ -91,7 +93,10 @@ for name in direct direct-later; do
 	eventually 150 "$name has failed" is_in_state $name FAILED
 	as_ada grep -q "stopped, because it has called Slurm's srun directly" $name/said || fail "$name does not say why"
 done
-must_be "its warnings" "$(as_ada grep -c 'warning: .*srun directly' direct-later/said)" 1
+must_give direct-beside end
+for name in direct-later direct-beside; do
+	must_be "the warnings of $name" "$(as_ada grep -c 'warning: .*srun directly' $name/said)" 1
+done
 must_be "other warnings" "$(as_ada sh -c 'cat requeued/said preempted/said tasks/said' | grep -c 'srun directly' || :)" 0
 
 step "a script that requeues itself after a signal starts over"

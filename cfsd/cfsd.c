@@ -173,6 +173,11 @@ static bool is_current(void *ctx, uint64_t version)
 	return cluster_is_current(((struct cfsd *)ctx)->cluster, version);
 }
 
+static uint32_t allowed_silence_ms(void *ctx)
+{
+	return cluster_patience_ms(((struct cfsd *)ctx)->cluster);
+}
+
 static bool lease_valid(void *ctx, uint32_t fs, uint64_t epoch)
 {
 	struct cfsd *d = ctx;
@@ -363,7 +368,8 @@ static int start_cluster(struct cfsd *d)
 
 static int start_files(struct cfsd *d)
 {
-	struct file_service_host host = { open_store, lease_valid, report, change, want, d, is_current, discard_store, order, floor_of };
+	struct file_service_host host = { open_store, lease_valid, report, change, want, d, is_current, discard_store, order, floor_of,
+					  allowed_silence_ms };
 	const size_t memory = d->memory ?: BUDGET_DEFAULT;
 	struct file_service_conf conf = {
 		.loop = &d->loop,

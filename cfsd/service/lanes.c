@@ -139,6 +139,11 @@ static int open_store(void *ctx, uint32_t fs, enum store_how how, struct store *
 	return host_of(ctx)->open_store(host_of(ctx)->ctx, fs, how, ret_s);
 }
 
+static uint32_t allowed_silence_ms(void *ctx)
+{
+	return host_of(ctx)->allowed_silence_ms ? host_of(ctx)->allowed_silence_ms(host_of(ctx)->ctx) : 0;
+}
+
 static bool lease_valid(void *ctx, uint32_t fs, uint64_t epoch)
 {
 	return host_of(ctx)->lease_valid(host_of(ctx)->ctx, fs, epoch);
@@ -243,7 +248,8 @@ static void change(void *ctx, uint32_t fs, uint64_t expected, uint32_t server, c
 
 static int start_service(struct lane *l, uv_loop_t *loop, struct rpc *rpc)
 {
-	struct file_service_host host = { open_store, lease_valid, report, change, want, l, is_current, discard_store, order, floor_of };
+	struct file_service_host host = { open_store, lease_valid, report, change, want, l, is_current, discard_store, order, floor_of,
+					  allowed_silence_ms };
 	struct file_service_conf conf = l->all->conf.service;
 
 	conf.loop = loop;

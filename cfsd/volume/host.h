@@ -37,6 +37,7 @@ struct file_service_host {
 		      void (*done)(void *done_ctx, int status), void *done_ctx);
 	/* As cluster_floor(). NULL: there is none. */
 	struct wire_logpos (*floor)(void *ctx, uint32_t fs, uint64_t epoch);
+	uint32_t (*allowed_silence_ms)(void *ctx); /* as cluster_patience_ms(); may be NULL */
 };
 
 struct file_service_conf {

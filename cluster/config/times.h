@@ -21,6 +21,7 @@ enum {
 	TIME_SERVE_MS = 300,	 /* a server may serve this long after it sent a heartbeat that was answered */
 	TIME_LEASE_MS = 500,	 /* one of a version below level 9 may so long; and so long a node counts as alive */
 	TIME_MARGIN_MS = 100,	 /* the leader waits this long beyond a lease before it promotes another */
+	TIME_PATIENCE_MAX_MS = 2500, /* while heartbeats come late, a node may be silent for up to this long (cluster/lease/patience.h) */
 
 	/* After most replicas have lost power, the leader waits this long for the others, which may have unsynced changes. */
 	TIME_POWER_LOSS_WAIT_MS = 60000,
@@ -59,6 +60,7 @@ static_assert(TIME_SERVER_HEARTBEAT_MS + TIME_RAFT_ELECTION_MS < TIME_SERVE_MS, 
 static_assert(TIME_SERVE_MS <= TIME_LEASE_MS, "an older leader waits long enough");
 static_assert(TIME_ANNOUNCE_MS + TIME_CONTACT_MS + 2 * TIME_PARENT_SILENT_MS < TIME_TREE_DOWN_MS,
 	      "a node whose parent is cut off has time to try two others");
+static_assert(TIME_PATIENCE_MAX_MS < TIME_JOB_LEASE_MS, "a dead node's files are served again before its jobs start elsewhere");
 static_assert(TIME_MEMBER_ANSWER_MS < TIME_MEMBER_SLOW_MS, "a dead member is let go before a slow one");
 static_assert(TIME_MEMBER_ANSWER_MS < TIME_ATTACH_MS, "a member has more time to connect than to answer");
 static_assert(TIME_FRESH_MS < TIME_STALE_MS, "the difference is for clocks that run at different speeds");

@@ -10,6 +10,7 @@
  * - It takes a filesystem from a server only when the lease has ended: lease_ms + margin_ms after it last answered the
  *   server's heartbeat, and as long after it began to lead (its predecessor's grants end in that time).
  * - From LEASE_SHORT_LEVEL on, serve_ms takes the place of lease_ms for a silent server whose members still report.
+ * - While heartbeats come late, it waits longer than that for a silent node (patience.h).
  * - The lease of a process that has exited ends margin_ms after the proof, when the mounts' caches have expired. The proof is
  *   that no daemon ran on the node at a moment after every grant to it. A heartbeat of the node voids it.
  * - From the moment it proposes to take a filesystem away it grants nothing on it until the epoch has moved on.
@@ -50,6 +51,7 @@
 
 #include "cluster/config/config.h"
 #include "cluster/config/times.h"
+#include "cluster/lease/patience.h"
 
 /* Of cluster/config/times.h, unless a test wants others. */
 struct cluster_times {
@@ -111,6 +113,7 @@ struct lease_peer {
 	bool heard;	   /* a heartbeat came since we lead */
 	bool leaving;	   /* it said goodbye and has no lease */
 	uint64_t heard_ms; /* when it was last answered; when we began to lead, if not heard yet */
+	uint64_t due_ms;   /* when its next heartbeat should come */
 	uint64_t exited_ms; /* when the proof came that its daemon has exited; 0: there is none */
 	struct lease_position *pos; /* common/by_id.h */
 	size_t nr_pos;
@@ -135,6 +138,7 @@ struct lease_leader {
 	uint64_t last_ms;	/* of the last event: a gap means that we stood still */
 	uint64_t since_ms;	/* nothing is taken away before since_ms + lease_ms + margin_ms */
 	uint64_t no_grant_until_ms;
+	struct patience patience;
 	uint64_t version, calm_since_ms; /* of the configuration; when it changed, or a successor was named */
 	struct lease_peer *peers; /* common/by_id.h */
 	size_t nr_peers;
@@ -177,6 +181,7 @@ struct lease_event {
 	uint64_t asked_ms; /* LEASE_EXITED */
 	/* LEASE_LEAD: unless `node` is 0, it led the term before, and its daemon had exited by then */
 	uint64_t exited_ms;
+	uint32_t patience_ms; /* LEASE_LEAD: what the last leader has told */
 	/* LEASE_HEARTBEAT */
 	uint32_t node;
 	bool leaving;
@@ -203,6 +208,7 @@ struct lease_actions {
 	const struct lease_floor *floors; /* the same, for copies that seem to be below them */
 	size_t nr_floors;
 	uint32_t job_epoch; /* for the same answer: the lease of the node's declared jobs; 0: none */
+	uint32_t patience_ms; /* for the same answer */
 	struct wire_writer proposals[LEASE_PROPOSALS_MAX]; /* commands for the log; freed by lease_actions_release() */
 	size_t nr_proposals;
 	uint32_t voters[LEASE_VOTERS_MAX]; /* LEASE_TICK: who should vote (raft_core's RAFT_EV_MEMBERS) */

@@ -19,10 +19,17 @@ static const struct lease_peer *peer_find(const struct lease_leader *l, uint32_t
 	return BY_ID_FIND(l->peers, l->nr_peers, id);
 }
 
+static bool has_waited(const struct lease_leader *l, uint64_t last_ms, uint32_t lease_ms,
+		       uint64_t now)
+{
+	return now >= MAX(last_ms, l->since_ms) +
+			      MAX(lease_ms + l->times.margin_ms, patience_ms(&l->patience, now));
+}
+
 /* Grants up to LAST_MS have ended, and so have those of the leader before us. */
 static bool has_ended(const struct lease_leader *l, uint64_t last_ms, uint64_t now)
 {
-	return now >= MAX(last_ms, l->since_ms) + (l->times.lease_ms + l->times.margin_ms);
+	return has_waited(l, last_ms, l->times.lease_ms, now);
 }
 
 bool lease_over(const struct lease_leader *l, uint32_t node, uint64_t now)
@@ -88,7 +95,7 @@ static bool is_server_silent(const struct lease_view *v)
 	uint64_t heard_ms = server ? server->heard_ms : 0;
 
 	return v->c->level >= LEASE_SHORT_LEVEL &&
-	       v->now >= MAX(heard_ms, v->l->since_ms) + (t->serve_ms + t->margin_ms) &&
+	       has_waited(v->l, heard_ms, t->serve_ms, v->now) &&
 	       have_members_reported(v, heard_ms + t->heartbeat_ms);
 }
 

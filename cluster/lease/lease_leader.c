@@ -209,6 +209,23 @@ static void grant_jobs(const struct config *c, struct lease_peer *p, struct leas
 	out->job_epoch = config_job_epoch(n);
 }
 
+static uint32_t heartbeat_period_ms(const struct lease_leader *l, const struct lease_event *ev, const struct config *c)
+{
+	for (size_t i = 0; ev->config_version == c->version && i < c->nr_fs; i++)
+		if (c->fs[i].server == ev->node)
+			return l->times.server_heartbeat_ms;
+	return l->times.heartbeat_ms;
+}
+
+/* A restart, a node that was dead and our own standstill say nothing about the links that replicas use. */
+static void note_delay(struct lease_leader *l, const struct lease_event *ev, const struct config *c, struct lease_peer *p)
+{
+	if (p->nr_pos && !p->exited_ms && p->heard_ms > l->since_ms && lease_leader_alive(l, p->id, ev->now_ms) &&
+	    ev->now_ms > p->due_ms)
+		patience_note(&l->patience, ev->now_ms - p->due_ms, ev->now_ms);
+	p->due_ms = ev->now_ms + heartbeat_period_ms(l, ev, c);
+}
+
 static void heartbeat(struct lease_leader *l, const struct lease_event *ev, const struct config *c,
 		      struct lease_actions *out)
 {
@@ -219,6 +236,8 @@ static void heartbeat(struct lease_leader *l, const struct lease_event *ev, cons
 	liveness_note(p, ev);
 	if (ev->type == LEASE_REPORT)
 		return;
+	note_delay(l, ev, c, p);
+	out->patience_ms = patience_ms(&l->patience, ev->now_ms);
 	p->heard = true;
 	p->leaving = ev->leaving;
 	p->heard_ms = ev->now_ms;
@@ -671,6 +690,7 @@ static void lead(struct lease_leader *l, const struct lease_event *ev)
 	*l = fresh;
 	l->leading = true;
 	l->since_ms = l->last_ms = ev->now_ms;
+	l->patience = (struct patience){ ev->patience_ms, ev->now_ms };
 	/* Nobody has led since it exited, so a new daemon on that node has no lease. */
 	predecessor = ev->node ? peer_get(l, ev->node) : NULL;
 	if (predecessor)
@@ -682,7 +702,7 @@ void lease_leader_step(struct lease_leader *l, const struct lease_event *ev, con
 {
 	out->grants = NULL;
 	out->floors = NULL;
-	out->job_epoch = out->successor = 0;
+	out->job_epoch = out->patience_ms = out->successor = 0;
 	out->nr_grants = out->nr_floors = out->nr_proposals = out->nr_voters = 0;
 	if (ev->type == LEASE_LEAD) {
 		lead(l, ev);

@@ -58,6 +58,8 @@ const struct node_identity *cluster_identity(const struct cluster *cl);
 
 /* [any thread] True while this node may serve FS at EPOCH: it is the recorded server and its lease has not run out. */
 bool cluster_lease_valid(struct cluster *cl, uint32_t fs, uint64_t epoch);
+/* [any thread] For how long a node may be silent because heartbeats come late (cluster/lease/patience.h). */
+uint32_t cluster_patience_ms(const struct cluster *cl);
 /* [any thread] How far this node's copy has come, and what it is worth; goes out with heartbeats and decides who is
    promoted. */
 void cluster_report_position(struct cluster *cl, const struct lease_position *pos);

@@ -76,6 +76,11 @@ uint64_t heartbeat_lease_end(struct cluster *cl, uint32_t fs, uint64_t epoch)
 	return l->epoch == epoch ? until_ms : 0;
 }
 
+uint32_t cluster_patience_ms(const struct cluster *cl)
+{
+	return cl->patience_ms;
+}
+
 struct wire_logpos cluster_floor(struct cluster *cl, uint32_t fs, uint64_t epoch)
 {
 	LOCK_SCOPE(&cl->lock);
@@ -180,6 +185,7 @@ static void answered(const struct beat *b, int status, const struct msg_heartbea
 	else
 		config_fetch(cl);
 	cl->goodbye_said |= b->leaving;
+	cl->patience_ms = MIN(rep->patience_ms, TIME_PATIENCE_MAX_MS);
 	jobs_granted(cl, b, rep->job_epoch);
 	if (!lease_unpack_floors(&rep->floors, &floors, &nr))
 		publish_floors(cl, floors, nr);
@@ -285,6 +291,8 @@ void heartbeat_send(struct cluster *cl)
 		answer(cl, ev, &out);
 		publish_floors(cl, out.floors, out.nr_floors);
 		cl->goodbye_said |= cl->leaving && cl->lease_leader.leading;
+		if (cl->lease_leader.leading)
+			cl->patience_ms = out.patience_ms;
 		jobs_granted(cl, &now, out.job_epoch);
 		granted(cl, &now, out.grants, out.nr_grants);
 		return;
@@ -349,7 +357,7 @@ void heartbeat_start(struct cluster *cl)
 
 void heartbeat_lead(struct cluster *cl, bool leads)
 {
-	struct lease_event ev = { .type = leads ? LEASE_LEAD : LEASE_FOLLOW, .now_ms = cluster_now_ms() };
+	struct lease_event ev = { .type = leads ? LEASE_LEAD : LEASE_FOLLOW, .now_ms = cluster_now_ms(), .patience_ms = cl->patience_ms };
 	struct lease_actions out;
 
 	if (leads)
@@ -504,6 +512,7 @@ static void serve_either(struct cluster *cl, struct rpc_conn *conn, struct rpc_r
 	floors = calloc(out.nr_floors, LEASE_FLOOR_LEN);
 	rep.floors = lease_pack_floors(out.floors, floors ? out.nr_floors : 0, floors);
 	rep.job_epoch = out.job_epoch;
+	rep.patience_ms = cl->lease_leader.leading ? out.patience_ms : cl->patience_ms;
 	/* One that leaves is not made to wait for the tick. */
 	if (!r && req->leaving)
 		cl->lead_tick_ms = 0;

@@ -114,6 +114,7 @@ struct cluster {
 		_Atomic uint64_t epoch, until_ms;
 		struct cluster_lease *next;
 	} *_Atomic leases[CLUSTER_LEASE_CHAINS]; /* hashed by filesystem */
+	_Atomic uint32_t patience_ms;		 /* as the leader has told it last */
 
 	/* Any thread asks whether the configuration is the newest; the cluster thread answers with a version that has been (0: none yet). */
 	atomic_bool current_wanted;

@@ -129,6 +129,46 @@ static enum node_state state_of(struct bench *b, uint32_t id)
 	return config_node_by_id(b->c, id)->state;
 }
 
+/* How long the leader waits for the silent server, CALM_MS after node 3 was DELAY_MS late. */
+static uint64_t wait_after_delay(uint64_t delay_ms, uint64_t calm_ms)
+{
+	_cleanup_bench_ struct bench b = { 0 };
+	uint64_t began;
+
+	setup(&b, 3);
+	run(&b, 1000, N1 | N2 | N3);
+	run(&b, delay_ms, N1 | N2);
+	run(&b, 100 + calm_ms, N1 | N2 | N3);
+	for (began = b.now - 100; b.c->fs[0].server == 1 && b.now < began + 10000;)
+		run(&b, 100, N2 | N3);
+	return b.now - 100 - began;
+}
+
+Test(lease, late_heartbeats_make_the_leader_wait_longer_for_a_while)
+{
+	const uint64_t usual = wait_after_delay(0, 0);
+
+	cr_assert_leq(usual, TIME_LEASE_MS + TIME_MARGIN_MS);
+	cr_assert_geq(wait_after_delay(100, 0), 1800);
+	cr_assert_leq(wait_after_delay(400, 0), TIME_PATIENCE_MAX_MS);
+	cr_assert_eq(wait_after_delay(400, PATIENCE_FADE_MS), usual);
+	cr_assert_eq(wait_after_delay(2000, 1000), usual, "a node that was dead was not late");
+}
+
+Test(lease, a_new_leader_is_as_patient_as_the_last)
+{
+	_cleanup_bench_ struct bench b = { 0 };
+
+	setup(&b, 3);
+	step(&b, &(struct lease_event){ LEASE_LEAD, .patience_ms = 2000 });
+	run(&b, 1500, N2 | N3);
+	cr_assert_eq(b.c->fs[0].server, 1);
+	beat(&b, 2);
+	cr_assert_geq(b.out.patience_ms, 1900);
+	run(&b, 600, N2 | N3);
+	cr_assert_neq(b.c->fs[0].server, 1);
+}
+
 Test(lease, only_the_server_gets_a_grant_and_only_from_a_sure_leader)
 {
 	_cleanup_bench_ struct bench b = { 0 };
@@ -868,6 +908,8 @@ static void setup_served(struct bench *b)
 {
 	setup(b, 3);
 	run(b, 1000, N1 | N2 | N3);
+	beat(b, 2);
+	beat(b, 3);
 	cr_assert_eq(beat(b, 1), 1);
 	b->now += 10;
 }

@@ -14,7 +14,7 @@
 #include "common/cleanup.h"
 #include "common/log.h"
 
-enum { HURRY_MS = 10 };
+enum { HURRY_MS = 10, LEADERLESS_MS = 700, LEADERLESS_PERIOD_MS = 250 };
 
 struct beat {
 	struct cluster *cl;
@@ -288,6 +288,7 @@ void heartbeat_send(struct cluster *cl)
 					  .tells_history = true, .config_version = req.config_version };
 		struct lease_actions out;
 
+		cl->led_ms = now.sent_ms;
 		answer(cl, ev, &out);
 		publish_floors(cl, out.floors, out.nr_floors);
 		cl->goodbye_said |= cl->leaving && cl->lease_leader.leading;
@@ -316,8 +317,17 @@ static bool is_waited_for(const struct cluster *cl)
 	return false;
 }
 
+/* Each heartbeat then goes to all voters. Those of many nodes can keep the voters too busy to elect a leader. */
+static bool has_long_had_no_leader(const struct cluster *cl)
+{
+	return !raft_core_is_leader(cl->core) && !cluster_leader(cl) &&
+	       cluster_now_ms() >= MAX(cl->leader_heard_ms, cl->led_ms) + LEADERLESS_MS;
+}
+
 static uint32_t period_ms(const struct cluster *cl)
 {
+	if (has_long_had_no_leader(cl))
+		return LEADERLESS_PERIOD_MS;
 	for (size_t i = 0; i < cl->config->nr_fs; i++)
 		if (cl->config->fs[i].server == cl->id.id)
 			return cl->times.server_heartbeat_ms;
@@ -342,7 +352,8 @@ static void due(uv_timer_t *t)
 void heartbeat_hurry(struct cluster *cl, uint32_t ms)
 {
 	/* The log may tell of the configuration before the first heartbeat. */
-	if (cl->heartbeat_timer.data && !cl->leaving && site_quorum_may_serve(cl) && is_waited_for(cl))
+	if (cl->heartbeat_timer.data && !cl->leaving && site_quorum_may_serve(cl) && is_waited_for(cl) &&
+	    !has_long_had_no_leader(cl))
 		uv_timer_start(&cl->heartbeat_timer, due, ms, cl->times.heartbeat_ms);
 }
 
@@ -350,6 +361,7 @@ void heartbeat_start(struct cluster *cl)
 {
 	uv_timer_init(&cl->loop, &cl->heartbeat_timer);
 	cl->heartbeat_timer.data = cl;
+	cl->led_ms = cluster_now_ms();
 	uv_timer_start(&cl->heartbeat_timer, due, 0, cl->times.heartbeat_ms);
 }
 

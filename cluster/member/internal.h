@@ -120,6 +120,7 @@ struct cluster {
 	atomic_bool current_wanted;
 	_Atomic uint64_t current_version;
 	bool catching_up;
+	uint64_t led_ms; /* when this node last led, or else when it started */
 
 	/* any thread, under the lock; by filesystem (common/by_id.h) */
 	pthread_mutex_t lock;

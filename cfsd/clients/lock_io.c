@@ -71,10 +71,21 @@ static void recall(struct volume *v, const struct lock_action *a)
 }
 
 /* An error changes nothing: the locks stand as they are known. A mount of an older version answers ENOSYS. */
+bool lock_io_is_node_down(void *ctx, uint64_t session)
+{
+	const struct volume *v = ctx;
+	const struct rpc_conn *conn = session_conn(v->serving->sessions, session);
+	const struct config_node *n = conn ? config_node_by_id(v->svc->config, rpc_conn_peer(conn)->node_id) : NULL;
+
+	return n && n->state != NODE_UP;
+}
+
 static void confirm_done(struct volume *v, const struct errand *e, int status, const void *rep)
 {
-	(void)status;
 	(void)rep;
+	/* TCP would take ten seconds to notice that the machine is gone. */
+	if (status == -ETIMEDOUT && lock_io_is_node_down(v, e->session))
+		fence_session(v, e->session, "confirm its file locks");
 	lock_confirmed(v->serving->locks, e->session, e->ino, e->number, volume_patience_ms(v));
 }
 

@@ -290,7 +290,11 @@ static bool needs_confirmation(struct locks *t, struct file *f, const struct pen
 	if (!p->rq.wait && p->rq.lock.type != FILELOCK_NONE)
 		l = filelocks_conflict(t->held, &p->rq.lock);
 	/* A mount has looked at its own locks before it asks. */
-	if (!l || l->kind == FILELOCK_PROCESS || l->session == p->rq.lock.session)
+	if (!l || l->session == p->rq.lock.session)
+		return false;
+	if (HASH_LOOKUP(t->away, session, l->session))
+		return true;
+	if (l->kind == FILELOCK_PROCESS && !(t->conf.is_node_down && t->conf.is_node_down(t->conf.ctx, l->session)))
 		return false;
 	c = claim_find(t, f, l->session);
 	if (!c || c->confirmed >= p->number)
@@ -585,7 +589,7 @@ static void drop_void(struct locks *t, struct file *f, uint64_t now_ms)
 {
 	struct claim *c, *next;
 
-	if (!filelocks_is_waited_for(t->held, f->ino))
+	if (!f->parked && !filelocks_is_waited_for(t->held, f->ino))
 		return;
 	DL_FOREACH_SAFE(f->claims, c, next)
 		if (is_void(t, c, now_ms))

@@ -18,6 +18,10 @@
  * A mount hears of the last close of a file only after close(2) has returned. So an flock or OFD lock refuses a request that does
  * not wait only when its mount has confirmed, after the request came, that it has sent the unlocks of all closed files.
  *
+ * A mount whose node is down is asked the same for every kind of lock, and is fenced if it does not answer. A request that does not
+ * wait is never refused for the lock of a mount that is away: it waits until that mount is back or the lock is void. So a job that
+ * restarts elsewhere does not meet the locks of its last run.
+ *
  * A mount that is away keeps its locks for keep_ms, then until somebody wants one of the file, or its session ends; taking
  * the claim from the store is what makes its locks void, for this server and for later ones.
  */
@@ -32,6 +36,8 @@ struct lock_conf {
 	uint32_t recall_ms; /* 1000: to answer a recall */
 	uint32_t keep_ms;   /* 5000: longer than a mount decides without having heard from its server (fuse/ops/op_lock.c) */
 	uint32_t quiet;	    /* 16: requests in a row after which a file that others used, too, is one mount's again */
+	bool (*is_node_down)(void *ctx, uint64_t session); /* NULL: none is */
+	void *ctx;
 };
 
 enum lock_action_kind {

@@ -149,7 +149,7 @@ static int make_cores(struct volume *v)
 {
 	struct session_conf sc = { .expire_ms = v->svc->conf.expire_ms, .linger_ms = TIME_WALK_MS };
 	struct token_conf tc = { .revoke_ms = TIME_REVOKE_MS, .fresh_ms = TIME_SILENCE_MS, .max_grants = GRANTS_MAX };
-	struct lock_conf lc = { .recall_ms = TIME_REVOKE_MS, .keep_ms = 5000, .quiet = 16 };
+	struct lock_conf lc = { .recall_ms = TIME_REVOKE_MS, .keep_ms = 5000, .quiet = 16, .is_node_down = lock_io_is_node_down, .ctx = v };
 	int r = sessions_new(&sc, let_go, v->serving, &v->serving->sessions);
 
 	if (!r)

@@ -231,6 +231,31 @@ Test(lock, who_is_away_keeps_his_locks_until_somebody_wants_them)
 	locks_free(t);
 }
 
+Test(lock, a_request_that_does_not_wait_outlasts_a_holder_that_is_away)
+{
+	struct wire_filelock held = lock_of(1, FILELOCK_EXCLUSIVE);
+	struct locks *t = new_table();
+
+	share(t);
+	ask(t, 1, FILELOCK_EXCLUSIVE, false, 1, 0);
+	answered(t, 1, 0);
+	lock_detach(t, 1, 0);
+	ask(t, 2, FILELOCK_EXCLUSIVE, false, 2, 0);
+	none(t);
+	lock_attach(t, 1, &held, 1, no_loss, NULL, 1);
+	lock_tick(t, 1);
+	answered(t, 2, -EAGAIN);
+
+	lock_detach(t, 1, 1);
+	ask(t, 2, FILELOCK_EXCLUSIVE, false, 2, 1);
+	lock_tick(t, KEEP);
+	none(t);
+	lock_tick(t, KEEP + 1);
+	noted(t, 1, false);
+	given(t, 2);
+	locks_free(t);
+}
+
 Test(lock, who_does_not_say_what_he_holds_is_fenced)
 {
 	struct locks *t = new_table();

@@ -9,6 +9,7 @@
 #include <sys/syscall.h>
 #include <sys/utsname.h>
 
+#include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/encoding/json.h"
 #include "common/escape.h"
@@ -16,8 +17,9 @@
 #include "common/mounts.h"
 #include "common/nsec.h"
 #include "common/text.h"
+#include "common/text_file.h"
 
-enum { ACCOUNTS_FILE_MAX = 4 << 20 };
+enum { ACCOUNTS_FILE_MAX = 4 << 20, ID_RANGES_MAX = 1 << 20 };
 
 /* ---- on the worker ---- */
 
@@ -56,6 +58,27 @@ static json_t *read_accounts(const char *file)
 	for (char *rest = text; rest;)
 		add_account(accounts, strsep(&rest, "\n"));
 	return accounts;
+}
+
+static json_t *read_id_ranges(const char *file)
+{
+	_cleanup_free_ char *text = NULL;
+	size_t len;
+
+	return file_load("/etc", file, ID_RANGES_MAX, &text, &len) < 0 ? NULL : json_string(text);
+}
+
+static json_t *find_programs(void)
+{
+	static const char *const names[] = { "podman",	    "crun",  "newuidmap",
+					     "slirp4netns", "pasta", "docker-compose" };
+	json_t *found = json_object();
+
+	for (size_t i = 0; i < ARRAY_LEN(names); i++)
+		if (!access(PATH_JOIN("/usr/bin", names[i]), X_OK) ||
+		    !access(PATH_JOIN("/usr/local/bin", names[i]), X_OK))
+			json_object_set_new(found, names[i], json_true());
+	return found;
 }
 
 static json_t *measure_disk(const char *dir)
@@ -117,6 +140,9 @@ static void gather(uv_work_t *work)
 		json_object_set_new(facts, "criu_problem", safe_string(criu_problem));
 	json_object_set_new(facts, "users", read_accounts("passwd"));
 	json_object_set_new(facts, "groups", read_accounts("group"));
+	json_object_set_new(facts, "programs", find_programs());
+	json_object_set_new(facts, "subuid", read_id_ranges("subuid"));
+	json_object_set_new(facts, "subgid", read_id_ranges("subgid"));
 	f->text = json_dumps(facts, JSON_COMPACT);
 	json_decref(facts);
 }

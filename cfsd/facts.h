@@ -10,6 +10,8 @@
  *   disk                   dir, size, free, inodes, free_inodes; or dir and error
  *   users, groups          name: id, from /etc/passwd and /etc/group; missing if unreadable or
  *                          too long
+ *   programs               name: true, for each installed one that containers may need
+ *   subuid, subgid         the texts of these files in /etc; missing if unreadable or too long
  *
  * Loop thread only. A worker gathers the facts, because a disk or CRIU may hang.
  */

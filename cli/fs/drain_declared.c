@@ -10,6 +10,7 @@
 #include "common/cleanup.h"
 #include "common/clock.h"
 #include "common/escape.h"
+#include "migrate/declared/unit.h"
 
 enum {
 	REMIND_MS = 10000,
@@ -58,6 +59,13 @@ static void conclude(struct drain *d, struct leaver *l, const char *state, uint3
 					node ? fs_node_name(d->cli, node) : NULL));
 }
 
+static bool is_container(const struct config_job *job)
+{
+	_cleanup_unit_ struct unit u = { 0 };
+
+	return unit_parse_job(&u, job, NULL) && unit_is_container(&u);
+}
+
 static void judge_present(struct drain *d, struct leaver *l, const struct config_job *job,
 			  bool is_late)
 {
@@ -68,6 +76,8 @@ static void judge_present(struct drain *d, struct leaver *l, const struct config
 	if (runs_here && !copy_best_node(c, job, l->id.index, d->node.id) &&
 	    !copy_has_stand_in(c, job, d->node.id))
 		conclude(d, l, "stays", d->node.id, "stays: no other node can take it", "");
+	else if (d->is_dry && is_container(job) && copy_may_restart(job))
+		conclude(d, l, "movable", 0, "would be restarted on another node", "");
 	else if (d->is_dry)
 		conclude(d, l, "movable", 0, "would leave", "");
 	else if (drain_is_overdue(d) || (is_late && !copy_may_restart(job)))

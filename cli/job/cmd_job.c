@@ -3,9 +3,10 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#include "cli/job/declare.h"
+#include "cli/job/files.h"
 #include "cli/job/logs.h"
 #include "cli/job/options.h"
+#include "cli/job/podman.h"
 #include "cli/job/show.h"
 #include "cli/job/wait.h"
 #include "cli/lib/changed.h"
@@ -17,11 +18,11 @@
 #include "common/escape.h"
 #include "common/input.h"
 
-enum action { LIST, SHOW, LOGS, ADD, SET, APPLY, START, RESTART, STOP, REMOVE, NO_ACTION };
-static const char *const action_names[] = { "list",  "show",  "logs",	 "add",	 "set",
-					    "apply", "start", "restart", "stop", "remove" };
+enum action { LIST, SHOW, LOGS, PODMAN, ADD, SET, APPLY, START, RESTART, STOP, REMOVE, NO_ACTION };
+static const char *const action_names[] = { "list",  "show",  "logs",	 "podman", "add",   "set",
+					    "apply", "start", "restart", "stop",   "remove" };
 
-enum { WAIT_S = 300, GLANCE_S = 2, END_SLACK_S = 30, FOLLOW_LINES = 10 };
+enum { WAIT_S = 300, GLANCE_S = 2, END_SLACK_S = 30, FOLLOW_LINES = 10, CHANGE_TRIES = 3 };
 
 struct args {
 	enum action action;
@@ -34,14 +35,6 @@ struct args {
 };
 
 /* ---- arguments ---- */
-
-static bool has_disk(const struct job_settings *settings)
-{
-	for (size_t i = 0; i < settings->nr; i++)
-		if (settings->v[i].option == OPTION_KEY + (int)UNIT_DISK)
-			return true;
-	return false;
-}
 
 /* Other nouns take count=3, which here would replace the job's command. */
 static void refuse_setting(struct argp_state *state, const char *word)
@@ -62,9 +55,12 @@ static void take_word(struct argp_state *state, const char *word, struct args *a
 			if (!strcmp(word, action_names[a->action]))
 				return;
 	} else if ((a->action == ADD || a->action == SET) && a->nr_words) {
-		if (a->action == SET && !has_disk(&a->settings))
+		if (a->action == SET && !job_settings_find(&a->settings, UNIT_DISK))
 			refuse_setting(state, word);
 		/* All from here on is the command's. */
+		a->settings.command = &state->argv[state->next - 1];
+		state->next = state->argc;
+	} else if (a->action == PODMAN && a->nr_words) {
 		a->settings.command = &state->argv[state->next - 1];
 		state->next = state->argc;
 	} else if (a->action == LIST || (a->action <= LOGS && a->nr_words)) {
@@ -97,10 +93,13 @@ static void check_arguments(struct argp_state *state, struct args *a)
 	refuse_unless(state, a->file, OPTION_FILE, is == SHOW, "show");
 	refuse_unless(state, a->logs.follows, OPTION_FOLLOW, is == LOGS, "logs");
 	refuse_unless(state, a->has_lines, OPTION_LINES, is == LOGS, "logs");
-	refuse_unless(state, a->logs.copy, OPTION_COPY, is == LOGS, "logs");
+	refuse_unless(state, a->logs.copy, OPTION_COPY, is == LOGS || is == PODMAN,
+		      "logs and podman");
 	refuse_unless(state, a->prune, OPTION_PRUNE, is == APPLY, "apply");
 	refuse_unless(state, a->dry_run, OPTION_DRY_RUN, is == APPLY, "apply");
 	refuse_unless(state, a->wait_s, OPTION_WAIT, is >= ADD, "commands that change jobs");
+	if (is == PODMAN && !a->settings.command)
+		usage_error(state, "podman needs a command after the job's name, such as ps");
 	if (is == SET && !a->settings.nr && !a->settings.command)
 		usage_error(state, "set needs an option or a command to change");
 	if (!a->has_lines)
@@ -236,12 +235,12 @@ static bool add_or_set(struct view *v, const struct args *a, struct unit *inheri
 		       struct change *change)
 {
 	const struct config_job *job = a->action == SET ? view_find(v, a->words[0]) : NULL;
-	struct declaration d = { *inherited, job ? job->owner : 0 };
+	struct declaration d = { *inherited, job ? job->owner : 0, .renews_image = true };
 	bool is_good;
 
 	*inherited = (struct unit){ 0 };
 	is_good = a->action == ADD ? prepare_new(v, a->words[0], &d) :
-				     job && view_unit(job, &d.unit) &&
+				     job && view_unit(v, job, &d.unit) &&
 					     unit_set(&d.unit, UNIT_NAME, job->name,
 						      &(struct unit_error){ 0 });
 	is_good = is_good && job_settings_apply(&a->settings, &d.unit);
@@ -254,16 +253,11 @@ static bool add_or_set(struct view *v, const struct args *a, struct unit *inheri
 
 static bool apply(struct view *v, const struct args *a, struct change *change)
 {
-	_cleanup_free_ struct declaration *all = calloc(a->nr_words, sizeof(*all));
-	bool is_good = true;
+	struct job_files files = { 0 };
+	const bool is_good = job_files_read(&files, a->words, a->nr_words) &&
+			     declare(v, files.v, files.nr, a, change);
 
-	if (!all)
-		abort();
-	for (size_t i = 0; i < a->nr_words; i++)
-		is_good &= declare_read(a->words[i], &all[i]);
-	is_good = is_good && declare(v, all, a->nr_words, a, change);
-	for (size_t i = 0; i < a->nr_words; i++)
-		unit_release(&all[i].unit);
+	job_files_release(&files);
 	return is_good;
 }
 
@@ -337,7 +331,7 @@ static bool run(struct view *v, const struct args *a, struct change *change)
 		return false;
 	}
 	if (a->action == ADD || a->action == SET)
-		return (a->action == SET || job_settings_inherit(&inherited)) &&
+		return (a->action == SET || job_settings_inherit(&a->settings, &inherited)) &&
 		       add_or_set(v, a, &inherited, change);
 	unsetenv("TZ");
 	if (a->action >= APPLY)
@@ -349,7 +343,11 @@ static bool run(struct view *v, const struct args *a, struct change *change)
 		return true;
 	}
 	job = view_find(v, a->words[0]);
-	return job && (a->file ? job_show_file(job) : job_show(v, job, a->json));
+	if (job && a->action == PODMAN) {
+		job_podman(v, job, a->logs.copy, a->settings.command);
+		return false;
+	}
+	return job && (a->file ? job_show_file(v, job) : job_show(v, job, a->json));
 }
 
 int cmd_job(int argc, char **argv)
@@ -357,7 +355,7 @@ int cmd_job(int argc, char **argv)
 	struct args a = { NO_ACTION };
 	struct change change = { 0 };
 	struct view v = { 0 };
-	bool is_good;
+	bool is_good = false;
 
 	cli_parse(argc, argv, job_options, parse,
 		  "Declares jobs that the cluster keeps running: after a failure, the death of a "
@@ -366,7 +364,14 @@ int cmd_job(int argc, char **argv)
 		  "those of others as USER/NAME. FILE is a unit file as cfs job show --file prints "
 		  "it; see cfs-job(5).",
 		  &a);
-	is_good = run(&v, &a, &change);
+	/* A node that is renamed changes definitions too. A file may be one that cannot be read
+	 * twice. */
+	for (int i = 1; i == 1 || v.is_outdated; i++) {
+		v.may_retry = i < CHANGE_TRIES && a.action != APPLY;
+		v.is_outdated = false;
+		change.bytes.len = change.nr_ids = 0;
+		is_good = run(&v, &a, &change);
+	}
 	config_unref(v.config);
 	wire_writer_release(&change.bytes);
 	free(change.ids);

@@ -5,8 +5,10 @@
 #include <grp.h>
 #include <pwd.h>
 #include <stdio.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 
+#include "cli/job/image.h"
 #include "cli/job/options.h"
 #include "cli/process/vm_image.h"
 #include "cluster/config/config_address.h"
@@ -15,6 +17,7 @@
 #include "common/escape.h"
 #include "common/input.h"
 #include "common/process/crlf.h"
+#include "migrate/declared/external.h"
 #include "migrate/plan/plan.h"
 #include "migrate/process/inherit.h"
 #include "migrate/vm/spec.h"
@@ -25,7 +28,7 @@ struct draft {
 	const struct config *c;
 	struct declaration *all, *d;
 	size_t nr;
-	bool prunes;
+	bool prunes, allows_external;
 	const struct unit *unit;
 	const struct config_job *old; /* NULL: it is new */
 	struct wire_job_definition def; /* borrows from the following */
@@ -53,53 +56,6 @@ static const struct declaration *find(const struct declaration *v, size_t nr, ui
 bool declare_lacks(const struct declaration *v, size_t nr, const struct config_job *job)
 {
 	return job->owner == geteuid() && !find(v, nr, job->owner, job->name);
-}
-
-/* ---- files ---- */
-
-/* The name of the file without its directory and its suffix, as with systemd. */
-static bool name_after_file(const char *file, struct unit *u, struct unit_error *error)
-{
-	const char *base = strrchr(file, '/') ? strrchr(file, '/') + 1 : file;
-	const char *dot = strrchr(base, '.');
-	_cleanup_free_ char *name = strndup(base, dot ? (size_t)(dot - base) : strlen(base));
-
-	if (name && *name && unit_set(u, UNIT_NAME, name, error))
-		return true;
-	return unit_fail(u, UNIT_KEYS, error, "the job has no name: write Name=NAME in [Cluster]");
-}
-
-static void print_mistake(void *ctx, const struct unit_error *error)
-{
-	const struct declaration *d = ctx;
-
-	job_print_error(d->file, error);
-}
-
-bool declare_read(const char *file, struct declaration *d)
-{
-	static char text[UNIT_FILE_MAX + 1];
-	const bool is_stdin = !strcmp(file, "-");
-	FILE *in = is_stdin ? stdin : fopen(file, "re");
-	const size_t len = in ? fread(text, 1, sizeof(text), in) : 0;
-	const int cause = !in || ferror(in) ? errno : 0;
-	struct unit_error error;
-
-	if (in && !is_stdin)
-		fclose(in);
-	d->file = file;
-	d->owner = geteuid();
-	if (cause)
-		unit_fail(&d->unit, UNIT_KEYS, &error, "cannot read it: %s", strerror(cause));
-	else if (len > UNIT_FILE_MAX)
-		unit_fail(&d->unit, UNIT_KEYS, &error,
-			  "it is larger than %d KiB, so it is no unit file", UNIT_FILE_MAX >> 10);
-	else if (!unit_parse_all(&d->unit, text_of(text, len), print_mistake, d))
-		return false;
-	else if (name_of(d) || name_after_file(file, &d->unit, &error))
-		return true;
-	job_print_error(file, &error);
-	return false;
 }
 
 /* ---- the user ---- */
@@ -273,6 +229,37 @@ static bool check_order(struct draft *t)
 	return true;
 }
 
+static bool will_exist(const struct draft *t, const char *name)
+{
+	return find(t->all, t->nr, t->d->owner, name) || lasting_job(t, name);
+}
+
+/* A file of systemd's names units with their suffixes. As there, one that is absent is no error. */
+static void translate_predecessors(const struct draft *t)
+{
+	struct wire_writer given = t->d->unit.values[UNIT_AFTER];
+	char stem[CONFIG_NAME_MAX];
+
+	t->d->unit.values[UNIT_AFTER] = (struct wire_writer){ 0 };
+	WORDS_FOREACH(name, &given)
+	{
+		const char *suffix = strrchr(name, '.') ?: "";
+		const bool is_unit = job_names_have(".service .container", suffix);
+
+		snprintf(stem, sizeof(stem), "%.*s", (int)(strlen(name) - strlen(suffix)), name);
+		if (will_exist(t, name) ||
+		    (!is_unit && !job_names_have(".target .socket .slice", suffix)))
+			unit_set(&t->d->unit, UNIT_AFTER, name, &(struct unit_error){ 0 });
+		else if (is_unit && will_exist(t, stem))
+			unit_set(&t->d->unit, UNIT_AFTER, stem, &(struct unit_error){ 0 });
+		else if (is_unit)
+			print_error("cfs job: warning: %s does not wait for %s, which is no job: "
+				    "declare it, or remove it from After\n",
+				    name_of(t->d), name);
+	}
+	wire_writer_release(&given);
+}
+
 static bool check_names(struct draft *t, enum unit_key key)
 {
 	WORDS_FOREACH(name, &t->unit->values[key])
@@ -280,7 +267,7 @@ static bool check_names(struct draft *t, enum unit_key key)
 		/* A job that was removed since does not keep this one from being changed. */
 		if (key == UNIT_APART && t->old && job_names_have(t->old->def->apart, name))
 			continue;
-		if (!find(t->all, t->nr, t->d->owner, name) && !lasting_job(t, name))
+		if (!will_exist(t, name))
 			return FAIL(t, key,
 				    "there is no job %s: declare that first, or leave it out",
 				    name);
@@ -306,7 +293,8 @@ static bool check_image(struct draft *t, enum unit_key key)
 	if (path && stat(path, &st))
 		return FAIL(t, key, "%.200s: %s", path, strerror(errno));
 	if (path && (!S_ISREG(st.st_mode) || !st.st_size))
-		return FAIL(t, key, "%.200s is empty or no regular file: give an image file", path);
+		return FAIL(t, key, "%.200s is empty or no regular file: give %s", path,
+			    key == UNIT_COMPOSE ? "a Compose file" : "an image file");
 	if (path && !is_on_cluster(&st))
 		return FAIL(t, key, "%.200s is not on a CFS filesystem: copy it to /cluster", path);
 	return true;
@@ -330,6 +318,76 @@ static bool check_vm(struct draft *t)
 	if (format && !strcmp(format, "qcow2"))
 		vm_image_check_backing("job", disk);
 	return format != NULL;
+}
+
+static bool check_volume(struct draft *t, const char *volume)
+{
+	const char *options = strchr(strchr(volume, ':') + 1, ':') ?: "";
+	char source[PATH_MAX];
+	struct stat st;
+
+	snprintf(source, sizeof(source), "%.*s", (int)strcspn(volume, ":"), volume);
+	if (t->def.nodes.n == 1)
+		return true;
+	if (stat(source, &st))
+		return errno != ENOENT ||
+		       FAIL(t, UNIT_VOLUME, "%.200s does not exist: make it first", source);
+	if (!is_on_cluster(&st) && (S_ISDIR(st.st_mode) || S_ISREG(st.st_mode)) &&
+	    !strstr(options, ":ro") && !strstr(options, ",ro"))
+		print_error(
+			"cfs job: warning: %s: its volume %s is local to each node; to keep its "
+			"data, use a directory in /cluster\n",
+			name_of(t->d), source);
+	return true;
+}
+
+static bool check_container(struct draft *t)
+{
+	const struct unit *u = t->unit;
+	const char *image = unit_text(u, UNIT_IMAGE) ?: "";
+	const enum unit_key key = *image ? UNIT_PUBLISH : UNIT_COMPOSE;
+
+	if ((*image == '/' && !check_image(t, UNIT_IMAGE)) || !check_image(t, UNIT_COMPOSE))
+		return false;
+	if (!t->def.uid && unit_text(u, key) && !unit_text(u, UNIT_ADDRESS))
+		return FAIL(
+			t, key,
+			"root's container would leave firewall rules on the node: add --ip auto, "
+			"or Address=auto in [Cluster]");
+	WORDS_FOREACH(volume, &u->values[UNIT_VOLUME])
+	if (!check_volume(t, volume))
+		return false;
+	return true;
+}
+
+/* A job that has such a command already keeps it. */
+static bool check_external(struct draft *t)
+{
+	const struct external e = external_command(t->unit);
+	_cleanup_unit_ struct unit old = { 0 };
+	const struct wire_writer *a = &t->unit->values[UNIT_EXEC_START];
+	const struct wire_writer *b = &old.values[UNIT_EXEC_START];
+
+	if (!e.program || t->allows_external)
+		return true;
+	if (t->old && unit_parse_job(&old, t->old, NULL) && a->len == b->len &&
+	    !memcmp(a->buf, b->buf, a->len))
+		return true;
+	return FAIL(
+		t, UNIT_EXEC_START,
+		"%s %s leaves the work to processes that CFS cannot end, so it could run twice: "
+		"%s, or accept that with %s",
+		e.program, e.verb, e.remedy,
+		t->d->file ? "AllowExternal=yes in [Cluster]" : "--allow-external");
+}
+
+static bool check_zone(struct draft *t)
+{
+	if (!*t->def.calendar || schedule_now(&t->def, wall_clock_now()))
+		return true;
+	return FAIL(t, UNIT_CALENDAR,
+		    "there is no time zone %s: give one of timedatectl list-timezones",
+		    calendar_describe(t->def.calendar).zone);
 }
 
 /* Only by its path: the job does not have our $PATH. */
@@ -379,6 +437,23 @@ static bool passes(struct draft *t, bool is_good)
 	return is_good;
 }
 
+/* Completes the unit before it becomes a definition. */
+static bool prepare(struct draft *t)
+{
+	struct unit *u = &t->d->unit;
+	enum unit_key key;
+
+	t->allows_external = unit_number(u, UNIT_EXTERNAL, 0);
+	if (unit_key_beyond(u, t->c->level) == UNIT_EXTERNAL)
+		unit_set(u, UNIT_EXTERNAL, "", &t->error);
+	key = unit_key_beyond(u, MAX(t->c->level, CONFIG_JOB_LEVEL));
+	if (key < UNIT_KEYS)
+		return FAIL(t, key,
+			    "this needs a higher cluster level than %u: root must run cfs upgrade",
+			    t->c->level);
+	return image_resolve(t->d, t->old, &t->error);
+}
+
 static bool build(struct draft *t)
 {
 	const struct unit *u = t->unit;
@@ -415,6 +490,8 @@ static bool build(struct draft *t)
 	is_good &= passes(t, check_addresses(t));
 	is_good &= passes(t, check_names(t, UNIT_AFTER) && check_order(t));
 	is_good &= passes(t, check_names(t, UNIT_APART));
+	is_good &= passes(t, check_zone(t));
+	is_good &= passes(t, check_external(t));
 	return is_good;
 }
 
@@ -473,7 +550,9 @@ static bool declare(struct draft t, struct wire_writer *changes)
 	t.unit = &t.d->unit;
 	t.old = config_job_by_name(t.c, t.d->owner, name_of(t.d));
 	t.d->outcome = "unchanged";
-	is_good = passes(&t, build(&t) && (is_unchanged(&t) || (check_vm(&t) && check_script(&t))));
+	is_good = passes(&t, prepare(&t) && build(&t) &&
+				     (is_unchanged(&t) ||
+				      (check_vm(&t) && check_container(&t) && check_script(&t))));
 	if (is_good && !is_unchanged(&t)) {
 		if (needs_new_run(&t))
 			warn_of_directory(&t);
@@ -499,6 +578,9 @@ bool declare_jobs(const struct config *c, struct declaration *v, size_t nr, bool
 							     job->owner, job->name, job->revision,
 							     JOB_WISH_REMOVE });
 	for (size_t i = 0; i < nr; i++)
-		is_good &= declare((struct draft){ c, v, &v[i], nr, prunes }, changes);
+		if (v[i].file)
+			translate_predecessors(&(struct draft){ c, v, &v[i], nr, prunes });
+	for (size_t i = 0; i < nr; i++)
+		is_good &= declare((struct draft){ c, v, &v[i], nr, .prunes = prunes }, changes);
 	return is_good;
 }

@@ -10,6 +10,7 @@ struct declaration {
 	uint32_t owner;
 	const char *file; /* for messages; NULL: it was made from options */
 	const char *outcome; /* set by declare_jobs(): added, changed or unchanged */
+	bool renews_image; /* even if it has the same name as before */
 };
 
 /*
@@ -20,7 +21,5 @@ bool declare_jobs(const struct config *c, struct declaration *v, size_t nr, bool
 		  struct wire_writer *changes);
 /* Is JOB one of those that PRUNES removes? */
 bool declare_lacks(const struct declaration *v, size_t nr, const struct config_job *job);
-/* Reads a unit file; "-" is the standard input. D is empty before. False after a message. */
-bool declare_read(const char *file, struct declaration *d);
 
 #endif

@@ -38,10 +38,18 @@ const struct cli_option job_options[] = {
 	{ "count", KEY(COUNT), "N", 0, "Run N copies [1]" },
 	{ "every", KEY(EVERY), "TIME", 0, "Run it once in the whole cluster every TIME" },
 	{ "calendar", KEY(CALENDAR), "TIME", 0,
-	  "The same at a calendar time, such as daily or \"Mon 03:00\"" },
+	  "The same at a calendar time, such as daily, \"Mon 03:00\" or \"0 3 * * 1\"" },
 	{ "property", OPTION_PROPERTY, "KEY=VALUE", 0,
 	  "Set any key of cfs-job(5), such as MemoryMax=2G" },
-	{ NULL, 0, NULL, 0, "Virtual machines, as for cfs run; see cfs-vm(7):", 2 },
+	{ "allow-external", KEY(EXTERNAL), NULL, 0,
+	  "Accept a command such as docker run, whose work CFS cannot end" },
+	{ NULL, 0, NULL, 0, "Containers:", 2 },
+	{ "image", KEY(IMAGE), "IMAGE", 0,
+	  "Run this image with Podman: a name in a registry, or an archive in /cluster" },
+	{ "volume", KEY(VOLUME), "SOURCE:PATH", 0, "Mount the directory SOURCE in the container" },
+	{ "publish", KEY(PUBLISH), "PORT:INNER", 0, "Forward PORT to the container's port INNER" },
+	{ "compose", KEY(COMPOSE), "FILE", 0, "Run the containers of a Compose file in /cluster" },
+	{ NULL, 0, NULL, 0, "Virtual machines, as for cfs run; see cfs-vm(7):", 3 },
 	{ "vm", KEY(DISK), NULL, 0, "Boot DISK, an image in /cluster, in place of a command" },
 	{ "memory", KEY(MEMORY), "SIZE", 0, "The guest's memory [1G]" },
 	{ "cpus", KEY(CPUS), "N", 0, "The guest's processors [1]" },
@@ -52,12 +60,12 @@ const struct cli_option job_options[] = {
 	{ "append", KEY(APPEND), "TEXT", 0, "The command line for --kernel" },
 	{ "accel", KEY(ACCEL), "kvm|tcg", 0, "Use KVM, or emulate the processor" },
 	{ "migration", KEY(MIGRATION), "live|stop", 0, "How a move copies the memory" },
-	{ NULL, 0, NULL, 0, "Other options:", 3 },
+	{ NULL, 0, NULL, 0, "Other options:", 4 },
 	{ "json", OPTION_JSON, NULL, 0, "list, show: print JSON" },
 	{ "file", OPTION_FILE, NULL, 0, "show: print the definition as a unit file" },
 	{ "follow", OPTION_FOLLOW, NULL, 0, "logs: keep printing new output" },
 	{ "lines", OPTION_LINES, "N", 0, "logs: begin with the last N lines [all; with -f, 10]" },
-	{ "copy", OPTION_COPY, "N", 0, "logs: only those of this copy" },
+	{ "copy", OPTION_COPY, "N", 0, "logs, podman: only this copy" },
 	{ "prune", OPTION_PRUNE, NULL, 0, "apply: remove your jobs that no FILE has" },
 	{ "dry-run", OPTION_DRY_RUN, NULL, 0, "apply: only show what would change" },
 	{ "wait", OPTION_WAIT, "TIME", OPTION_ARG_OPTIONAL,
@@ -95,6 +103,7 @@ struct editor {
 	struct unit *unit;
 	struct unit_error error;
 	bool is_set[UNIT_KEYS];
+	enum unit_key variables; /* the key that --env sets */
 };
 
 static bool set_variable(struct editor *e, const char *text)
@@ -102,11 +111,11 @@ static bool set_variable(struct editor *e, const char *text)
 	_cleanup_free_ char *assignment = NULL;
 
 	if (!*text || strchr(text, '='))
-		return unit_set(e->unit, UNIT_ENVIRONMENT, text, &e->error);
+		return unit_set(e->unit, e->variables, text, &e->error);
 	if (!getenv(text) || asprintf(&assignment, "%s=%s", text, getenv(text)) < 0)
 		return unit_fail(e->unit, UNIT_ENVIRONMENT, &e->error,
 				 "%.80s is not set here: give NAME=VALUE", text);
-	return unit_set(e->unit, UNIT_ENVIRONMENT, assignment, &e->error);
+	return unit_set(e->unit, e->variables, assignment, &e->error);
 }
 
 /* The first option replaces the list, and further ones add to it. */
@@ -115,6 +124,8 @@ static bool set_list(struct editor *e, enum unit_key key, const char *text)
 	struct text rest = input_of(text), item;
 	bool is_good = e->is_set[key] || unit_set(e->unit, key, "", &e->error);
 
+	if (!unit_takes_commas(key))
+		return is_good && unit_set_line(e->unit, key, text, &e->error);
 	while (is_good && input_item(&rest, &item)) {
 		_cleanup_free_ char *word = strndup(item.p, text_len(item));
 
@@ -148,16 +159,25 @@ static bool set_key(struct editor *e, enum unit_key key, const char *value)
 	if (key == UNIT_ENVIRONMENT)
 		return set_variable(e, value);
 	trimmed = strndup(t.p, text_len(t));
-	if (key == UNIT_DIRECTORY || key == UNIT_DISK || key == UNIT_KERNEL || key == UNIT_INITRD)
+	if (key == UNIT_DIRECTORY || key == UNIT_DISK || key == UNIT_KERNEL || key == UNIT_INITRD ||
+	    key == UNIT_COMPOSE)
 		is_good = set_path(e, key, value);
+	else if (key == UNIT_INNER_ENVIRONMENT)
+		is_good = unit_set(e->unit, key, value, &e->error);
 	else if (unit_is_list(key))
 		is_good = set_list(e, key, value);
 	else
-		is_good = unit_set(e->unit, key, trimmed ?: value, &e->error);
+		is_good = unit_set_line(e->unit, key, trimmed ?: value, &e->error);
 	e->is_set[key] = true;
 	/* What depends on a setting goes with it. */
 	if (key == UNIT_CALENDAR || key == UNIT_EVERY)
 		clear(e, UNIT_CALENDAR, UNIT_EVERY);
+	if ((key == UNIT_IMAGE || key == UNIT_COMPOSE) && text_len(t))
+		clear(e, UNIT_EXEC_START, UNIT_EXEC_START);
+	if ((key == UNIT_IMAGE && !text_len(t)) || (key == UNIT_COMPOSE && text_len(t)))
+		clear(e, UNIT_IMAGE, UNIT_PODMAN_ARGUMENTS);
+	if (key == UNIT_IMAGE && text_len(t))
+		clear(e, UNIT_COMPOSE, UNIT_COMPOSE);
 	if (key == UNIT_PAIR && !unit_number(e->unit, key, 0))
 		clear(e, UNIT_EPOCH, UNIT_EPOCH);
 	if (key == UNIT_CHECK && !text_len(t))
@@ -168,11 +188,10 @@ static bool set_key(struct editor *e, enum unit_key key, const char *value)
 static bool set_property(struct editor *e, const char *text)
 {
 	const struct text name = text_of(text, strcspn(text, "="));
+	const enum unit_key key = unit_key_called(name);
 
-	for (enum unit_key key = 0; key < UNIT_KEYS && *name.end; key++)
-		if (input_is(name, unit_key_name(key)) && key != UNIT_EXEC_START &&
-		    key != UNIT_NAME)
-			return set_key(e, key, name.end + 1);
+	if (*name.end && key < UNIT_KEYS && key != UNIT_EXEC_START && key != UNIT_NAME)
+		return set_key(e, key, name.end + 1);
 	return unit_fail(e->unit, UNIT_KEYS, &e->error,
 			 "--property %.80s: give KEY=VALUE, with a key of cfs-job(5) other than "
 			 "ExecStart and Name",
@@ -192,7 +211,7 @@ static bool apply_one(struct editor *e, const struct job_setting *s)
 		if (strchr(s->value, '='))
 			return unit_fail(e->unit, UNIT_KEYS, &e->error,
 					 "--unset-env %.80s: give only the name", s->value);
-		words_assign(&e->unit->values[UNIT_ENVIRONMENT], s->value);
+		words_assign(&e->unit->values[e->variables], s->value);
 		return true;
 	case OPTION_PROPERTY:
 		return set_property(e, s->value);
@@ -203,7 +222,8 @@ static bool apply_one(struct editor *e, const struct job_setting *s)
 
 static bool set_command(struct editor *e, char **command, bool is_vm)
 {
-	struct wire_writer *list = &e->unit->values[UNIT_EXEC_START];
+	struct wire_writer *list =
+		&e->unit->values[unit_text(e->unit, UNIT_IMAGE) ? UNIT_ARGUMENTS : UNIT_EXEC_START];
 
 	list->len = 0;
 	if (is_vm && command[1])
@@ -217,9 +237,19 @@ static bool set_command(struct editor *e, char **command, bool is_vm)
 	return true;
 }
 
+const struct job_setting *job_settings_find(const struct job_settings *settings, enum unit_key key)
+{
+	for (size_t i = settings->nr; i-- > 0;)
+		if (settings->v[i].option == OPTION_KEY + (int)key)
+			return &settings->v[i];
+	return NULL;
+}
+
 bool job_settings_apply(const struct job_settings *settings, struct unit *u)
 {
-	struct editor e = { u };
+	const struct job_setting *image = job_settings_find(settings, UNIT_IMAGE);
+	const bool has_image = image ? *image->value : unit_text(u, UNIT_IMAGE) != NULL;
+	struct editor e = { u, .variables = has_image ? UNIT_INNER_ENVIRONMENT : UNIT_ENVIRONMENT };
 	bool is_good = true, is_vm = false;
 
 	for (size_t i = 0; i < settings->nr && is_good; i++) {
@@ -236,11 +266,11 @@ bool job_settings_apply(const struct job_settings *settings, struct unit *u)
 	return false;
 }
 
-bool job_settings_inherit(struct unit *u)
+bool job_settings_inherit(const struct job_settings *settings, struct unit *u)
 {
 	static const char *const variables[] = { "PATH", "LANG", "TZ" };
 	const mode_t mask = umask(0);
-	struct editor e = { u };
+	struct editor e = { u, .variables = UNIT_ENVIRONMENT };
 	char text[8];
 
 	umask(mask);
@@ -249,7 +279,8 @@ bool job_settings_inherit(struct unit *u)
 		set_key(&e, UNIT_UMASK, text);
 	for (size_t i = 0; i < ARRAY_LEN(variables); i++)
 		set_variable(&e, variables[i]);
-	if (set_path(&e, UNIT_DIRECTORY, "."))
+	if (job_settings_find(settings, UNIT_IMAGE) || job_settings_find(settings, UNIT_COMPOSE) ||
+	    set_path(&e, UNIT_DIRECTORY, "."))
 		return true;
 	print_error("cfs job: the current directory cannot be the job's: %s\n", e.error.text);
 	return false;

@@ -43,7 +43,9 @@ static inline bool job_option_sets_key(int option)
 
 const char *job_option_name(int option);
 /* What a new job takes from the caller: the directory, the umask and a few variables. */
-bool job_settings_inherit(struct unit *u);
+bool job_settings_inherit(const struct job_settings *settings, struct unit *u);
+/* The last option that sets KEY, or NULL. */
+const struct job_setting *job_settings_find(const struct job_settings *settings, enum unit_key key);
 /* Changes U. False after a message. */
 bool job_settings_apply(const struct job_settings *settings, struct unit *u);
 /* FILE is NULL if the unit was made from options. */

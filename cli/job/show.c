@@ -78,28 +78,31 @@ static json_t *command_json(const struct unit *u)
 {
 	json_t *list = json_array();
 
-	WORDS_FOREACH(word, &u->values[UNIT_EXEC_START])
+	WORDS_FOREACH(word, &u->values[unit_text(u, UNIT_IMAGE) ? UNIT_ARGUMENTS : UNIT_EXEC_START])
 	json_array_append_new(list, json_string(ESCAPED_PATH(word)));
 	return list;
 }
 
-static json_t *job_json(const struct config *c, const struct config_job *job, struct wall_clock now)
+static json_t *job_json(const struct view *v, const struct config_job *job, struct wall_clock now)
 {
+	const struct config *c = v->config;
 	const struct job_summary s = job_summary(c, job, now);
 	_cleanup_unit_ struct unit u = { 0 };
 	json_t *copies = json_array();
 	char owner[JOB_USER_MAX];
 
-	view_unit(job, &u);
+	view_unit(v, job, &u);
 	for (uint32_t i = 0; i < job->nr_copies; i++)
 		json_array_append_new(copies, copy_json(c, job, &u, i, now));
-	return json_pack("{ss ss sI so ss so sb sI sI so so so}", "name", job->name, "owner",
+	return json_pack("{ss ss sI so ss so sb sI sI so so so so so}", "name", job->name, "owner",
 			 job_user_name(job->owner, owner), "uid", (json_int_t)job->owner,
 			 "description", text_or_null(unit_text(&u, UNIT_DESCRIPTION)), "state",
 			 job_phase_name(s.phase), "reason", text_or_null(s.why), "down", s.is_down,
 			 "running", (json_int_t)s.nr_running, "count", (json_int_t)job->def->count,
 			 "command", command_json(&u), "disk",
-			 text_or_null(unit_text(&u, UNIT_DISK)), "copies", copies);
+			 text_or_null(unit_text(&u, UNIT_DISK)), "image",
+			 text_or_null(unit_text(&u, UNIT_IMAGE)), "compose",
+			 text_or_null(unit_text(&u, UNIT_COMPOSE)), "copies", copies);
 }
 
 /* ---- the list ---- */
@@ -199,7 +202,7 @@ void job_list(const struct view *v, bool as_json)
 		sorted[i] = &c->jobs[i];
 	qsort((void *)sorted, c->nr_jobs, sizeof(void *), compare_jobs);
 	for (size_t i = 0; i < c->nr_jobs; i++) {
-		rows[i].job = job_json(c, sorted[i], now);
+		rows[i].job = job_json(v, sorted[i], now);
 		json_array_append_new(jobs, rows[i].job);
 		fill_row(&rows[i], sorted[i]);
 	}
@@ -213,13 +216,13 @@ void job_list(const struct view *v, bool as_json)
 
 /* ---- one job ---- */
 
-static bool format_unit(const struct config_job *job, struct wire_writer *w)
+static bool format_unit(const struct view *v, const struct config_job *job, struct wire_writer *w)
 {
 	_cleanup_unit_ struct unit u = { 0 };
 	struct unit_error error;
 	char user[JOB_USER_MAX];
 
-	if (!view_unit(job, &u))
+	if (!view_unit(v, job, &u))
 		return false;
 	unit_set(&u, UNIT_NAME, job->name, &error);
 	/* Otherwise root would run another user's command as root after cfs job apply. */
@@ -231,10 +234,10 @@ static bool format_unit(const struct config_job *job, struct wire_writer *w)
 	return !text_put(w, "", 1);
 }
 
-bool job_show_file(const struct config_job *job)
+bool job_show_file(const struct view *v, const struct config_job *job)
 {
 	struct wire_writer text = { 0 };
-	const bool is_good = format_unit(job, &text);
+	const bool is_good = format_unit(v, job, &text);
 
 	if (is_good)
 		fputs((const char *)text.buf, stdout);
@@ -271,10 +274,10 @@ static void print_copy(const json_t *copy)
 
 bool job_show(const struct view *v, const struct config_job *job, bool as_json)
 {
-	json_auto_t *object = job_json(v->config, job, wall_clock_now());
+	json_auto_t *object = job_json(v, job, wall_clock_now());
 	struct log_file log = { job->owner };
 	struct wire_writer text = { 0 };
-	const bool is_good = format_unit(job, &text);
+	const bool is_good = format_unit(v, job, &text);
 	char path[PATH_MAX];
 	const json_t *copy;
 	size_t i;

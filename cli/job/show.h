@@ -8,6 +8,6 @@
 void job_list(const struct view *v, bool as_json);
 /* Both return false after a message. */
 bool job_show(const struct view *v, const struct config_job *job, bool as_json);
-bool job_show_file(const struct config_job *job);
+bool job_show_file(const struct view *v, const struct config_job *job);
 
 #endif

@@ -12,6 +12,7 @@
 #include "common/input.h"
 #include "common/unix.h"
 #include "migrate/client/order.h"
+#include "migrate/declared/node_list.h"
 
 static void explain(const struct run_answer *a, bool is_change)
 {
@@ -91,7 +92,9 @@ bool view_change(struct view *v, const struct wire_writer *changes)
 				 &answer);
 	wire_writer_release(&request);
 	if (sock < 0) {
-		explain(&answer, changes->len);
+		v->is_outdated = v->may_retry && answer.error == -ESTALE;
+		if (!v->is_outdated)
+			explain(&answer, changes->len);
 		return false;
 	}
 	r = receive(sock, v);
@@ -160,12 +163,13 @@ const char *view_label(const struct config_job *job, char ret_label[JOB_LABEL_MA
 	return ret_label;
 }
 
-bool view_unit(const struct config_job *job, struct unit *u)
+bool view_unit(const struct view *v, const struct config_job *job, struct unit *u)
 {
 	struct unit_error error;
 
 	if (unit_parse_job(u, job, &error)) {
 		memset(u->lines, 0, sizeof(u->lines));
+		node_list_renew(v->config, job, u, &(struct wire_u32s){ 0 });
 		return true;
 	}
 	print_error("cfs job: %s: this version cannot read line %u of its definition: %s\n",

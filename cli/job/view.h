@@ -10,6 +10,8 @@
 struct view {
 	const struct config *config; /* only nodes, filesystems, ranges and those jobs */
 	bool has_quorum;
+	bool may_retry; /* A change that has met another one is not reported, */
+	bool is_outdated; /* and sets this. */
 };
 
 enum { JOB_LABEL_MAX = JOB_USER_MAX + CONFIG_NAME_MAX };
@@ -23,7 +25,7 @@ const struct config_job *view_find(const struct view *v, const char *word);
 /* What the caller calls JOB. Returns RET_LABEL. */
 const char *view_label(const struct config_job *job, char ret_label[JOB_LABEL_MAX]);
 #define JOB_LABEL(job) view_label(job, (char[JOB_LABEL_MAX]){ 0 })
-/* U is empty before. */
-bool view_unit(const struct config_job *job, struct unit *u);
+/* U is empty before. Its nodes have their present names. */
+bool view_unit(const struct view *v, const struct config_job *job, struct unit *u);
 
 #endif

@@ -41,6 +41,14 @@ const char *job_user_name(uint32_t uid, char ret_name[JOB_USER_MAX])
 	return ret_name;
 }
 
+static bool has_runner(const struct config_job *job)
+{
+	_cleanup_unit_ struct unit unit = { 0 };
+
+	return unit_parse_job(&unit, job, NULL) && unit_has_runner(&unit) &&
+	       !unit_is_oneshot(&unit);
+}
+
 bool job_has_check(const struct config_job *job)
 {
 	_cleanup_unit_ struct unit unit = { 0 };
@@ -96,6 +104,7 @@ static void describe_held(const struct subject *s)
 		else if (copy->state == COPY_RUNNING)
 			say(s, PHASE_STARTING,
 			    job_has_check(s->job) ? "its check has not passed yet" :
+			    has_runner(s->job)	  ? "it has not started yet: see cfs job logs" :
 						    "it has not finished yet");
 		if (copy->failures && *copy->reason)
 			say(s, PHASE_STARTING, "last time %s", copy->reason);
@@ -116,12 +125,14 @@ static bool describe_failure(const struct subject *s, enum job_phase phase)
 
 static void describe_schedule(const struct subject *s, struct wall_clock now)
 {
-	const uint64_t next_s = schedule_next(s->job, s->copy),
+	const uint64_t next_s = schedule_next(s->job, s->copy, now),
 		       now_s = schedule_now(s->job->def, now);
 	char text[UNITS_LEN];
 
 	s->out->is_down = describe_failure(s, PHASE_SCHEDULED);
-	if (s->copy->occurrence > now_s + AHEAD_S) {
+	if (!now_s) {
+		say(s, PHASE_SCHEDULED, "this node lacks its time zone: install tzdata");
+	} else if (s->copy->occurrence > now_s + AHEAD_S) {
 		s->out->is_down = true;
 		say(s, PHASE_WAITING,
 		    "its last run is dated in the future: correct the clock of %s, then stop and "

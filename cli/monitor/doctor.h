@@ -42,6 +42,10 @@ void doctor_check_corosync(struct doctor *d);
 /* doctor_rdma.c, pure. */
 void doctor_check_rdma(struct doctor *d);
 
+/* doctor_jobs.c. Pure, but for the names of users. */
+void doctor_check_jobs(struct doctor *d);
+void doctor_check_containers(struct doctor *d);
+
 /* doctor_accounts.c, pure. */
 void doctor_check_accounts(struct doctor *d);
 

@@ -430,6 +430,8 @@ static const struct {
 	{ "kernel", check_kernels, true, "the kernels have all features that CFS uses" },
 	{ "disk", check_disks, true, "the disks have space" },
 	{ "accounts", doctor_check_accounts, true, "the ids of users and groups agree" },
+	{ "jobs", doctor_check_jobs, false, NULL },
+	{ "containers", doctor_check_containers, true, NULL },
 };
 
 static void report_ok(struct doctor *d, const char *text, bool needs_facts)

@@ -3,10 +3,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 
 #include "common/cleanup.h"
+#include "common/text_file.h"
 #include "common/unix.h"
 
 void job_lease_renew(uint32_t epoch, uint64_t until_ms)
@@ -43,4 +45,16 @@ int job_lease_open(uint32_t *ret_epoch)
 		return -ESRCH;
 	*ret_epoch = (uint32_t)lock.l_start;
 	return TAKE_FD(pidfd);
+}
+
+/* SIGKILL would not do: the first process of a pid namespace ignores it if a pipe sends it. */
+int job_lease_wake_at_end(int pidfd)
+{
+	_cleanup_close_ int shared = unix_pidfd_getfd(pidfd, JOB_LEASE_PIPE_FD);
+	_cleanup_close_ int own = open(FD_PATH(shared), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+
+	if (own < 0 || fcntl(own, F_SETOWN, getpid()) || fcntl(own, F_SETSIG, SIGCONT) ||
+	    fcntl(own, F_SETFL, O_ASYNC | O_NONBLOCK))
+		return -errno;
+	return TAKE_FD(own);
 }

@@ -12,6 +12,9 @@
 /* cfs-lease locks the byte at the offset of its epoch, from its first grant on. */
 #define JOB_LEASE_LOCK "/run/cfs/job-lease.lock"
 
+/* In cfs-lease: the reading end of a pipe whose only writing end it has. */
+enum { JOB_LEASE_PIPE_FD = 10 };
+
 /* A cfs-lease of an older version reads these bytes, so the layout is frozen. */
 struct job_lease {
 	uint64_t until_ms; /* of boot_time_ms() */
@@ -22,5 +25,10 @@ struct job_lease {
 void job_lease_renew(uint32_t epoch, uint64_t until_ms);
 /* A pidfd of the cfs-lease that holds a lease now, or -errno. */
 int job_lease_open(uint32_t *ret_epoch);
+/*
+ * Makes the kernel continue this process, should it be stopped, when the cfs-lease of PIDFD ends.
+ * That holds while the returned descriptor is open. -errno if that cfs-lease is of version 0.3.0.
+ */
+int job_lease_wake_at_end(int pidfd);
 
 #endif

@@ -219,7 +219,7 @@ static void claim(struct step *s, struct copy_id id)
 	const uint64_t now_s = schedule_now(job->def, s->in->wall);
 	struct wire_copy_report r = { 0 };
 
-	if (config_job_is_scheduled(job->def) && now_s >= schedule_next(job, copy))
+	if (config_job_is_scheduled(job->def) && now_s >= schedule_next(job, copy, s->in->wall))
 		r.occurrence = schedule_occurrence(job, copy, now_s);
 	id.run++;
 	report(s, id, COPY_NEWS_CLAIM, r);
@@ -228,7 +228,7 @@ static void claim(struct step *s, struct copy_id id)
 
 static void wait_for_schedule(struct step *s, const struct config_job *job, uint32_t index)
 {
-	const uint64_t left_s = schedule_next(job, &job->copies[index]) -
+	const uint64_t left_s = schedule_next(job, &job->copies[index], s->in->wall) -
 				schedule_now(job->def, s->in->wall);
 
 	/* The wall clock has whole seconds. */

@@ -8,6 +8,8 @@
 
 #include "common/bytes.h"
 #include "common/input.h"
+#include "common/text_file.h"
+#include "migrate/declared/container.h"
 #include "migrate/job/spec.h"
 #include "migrate/process/mobility.h"
 #include "migrate/vm/spec.h"
@@ -69,8 +71,37 @@ static void build_vm(struct wire_writer *argv, const struct unit *u)
 	vm_spec_put(argv, VM_COMMAND, &spec);
 }
 
+static void set_variable(struct wire_writer *env, const char *name, const char *value)
+{
+	assign(env, name, value, strlen(value));
+}
+
+static void add_runner(struct command *c, const struct command_source *from)
+{
+	char url[2 * CONTAINER_PATH_MAX];
+
+	words_add(&c->argv, PATH_JOIN(from->programs ?: ".", COMMAND_RUNNER));
+	words_assign(&c->env, COMMAND_UNIT_VARIABLE);
+	text_printf(&c->env, COMMAND_UNIT_VARIABLE "=");
+	unit_format(from->unit, &c->env);
+	text_put(&c->env, "", 1);
+	if (!unit_is_container(from->unit))
+		return;
+	container_url(from->job, from->index, url);
+	set_variable(&c->env, "DOCKER_HOST", url);
+	/* The run's own Podman would take itself for a client. */
+	if (from->is_check)
+		set_variable(&c->env, "CONTAINER_HOST", url);
+	set_variable(&c->env, "XDG_RUNTIME_DIR",
+		     CONTAINER_DIR(CONTAINER_RUN_DIRS, from->job, from->index));
+	set_variable(&c->env, COMMAND_STORE_VARIABLE,
+		     CONTAINER_DIR(CONTAINER_STORES, from->job, from->index));
+}
+
 static void build_arguments(struct command *c, const struct command_source *from)
 {
+	if (unit_has_runner(from->unit))
+		add_runner(c, from);
 	if (from->is_check) {
 		words_add(&c->argv, "/bin/sh");
 		words_add(&c->argv, "-c");
@@ -78,7 +109,7 @@ static void build_arguments(struct command *c, const struct command_source *from
 	} else if (unit_text(from->unit, UNIT_DISK)) {
 		build_vm(&c->argv, from->unit);
 		c->env.len = 0;
-	} else {
+	} else if (!c->argv.len) {
 		words_expand(&from->unit->values[UNIT_EXEC_START], &c->env, &c->argv);
 	}
 }

@@ -9,6 +9,12 @@
 #include "migrate/process/inherit.h"
 #include "migrate/process/limits.h"
 
+/* The first process of a run has this name until its command has started (cfs-unit(8)). */
+#define COMMAND_RUNNER "cfs-unit"
+/* It gets the definition in this variable, which other users cannot read. */
+#define COMMAND_UNIT_VARIABLE "CFS_UNIT"
+#define COMMAND_STORE_VARIABLE "CFS_JOB_STORE"
+
 struct command_source {
 	const struct config_job *job;
 	const struct unit *unit;
@@ -16,6 +22,7 @@ struct command_source {
 	const char *addresses; /* for CFS_JOB_IP, separated by a blank */
 	bool is_check;
 	const struct account *account;
+	const char *programs; /* the directory of cfs-unit */
 };
 
 /* Starts zeroed. `start` borrows from the rest and from the source's job and unit. */

@@ -4,9 +4,11 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "cluster/config/config_node.h"
 #include "common/input.h"
+#include "migrate/declared/unit.h"
 #include "migrate/deputy/restart.h"
 
 #define BARRED UINT64_MAX
@@ -71,12 +73,31 @@ bool copy_is_restarted(const struct config_job *job, const struct config_copy *c
 	return copy->state == COPY_STOPPED && !has_schedule;
 }
 
+/* 0: the definition sets none. Most do not, and need not be parsed. */
+static uint32_t chosen_delay_ms(const struct config_job *job)
+{
+	const char *key = unit_key_name(UNIT_RESTART_DELAY);
+	_cleanup_unit_ struct unit u = { 0 };
+
+	if (!job->def->unit.len ||
+	    !memmem(job->def->unit.p, job->def->unit.len, key, strlen(key)) ||
+	    !unit_parse_job(&u, job, NULL))
+		return 0;
+	return 1000 * (uint32_t)unit_number(&u, UNIT_RESTART_DELAY, 0);
+}
+
 uint32_t copy_delay_ms(const struct config_job *job, const struct config_copy *copy)
 {
+	const uint32_t usual_ms = restart_delay_ms(copy->failures);
+	uint32_t chosen_ms;
+
 	if (!copy_is_restarted(job, copy) || copy->state == COPY_LOST ||
 	    copy->state == COPY_STOPPED)
 		return 0;
-	return restart_delay_ms(copy->failures);
+	chosen_ms = chosen_delay_ms(job);
+	if (!chosen_ms)
+		return usual_ms;
+	return job->owner ? MAX(chosen_ms, MIN(usual_ms, 1000 * SCHEDULE_USER_GAP_S)) : chosen_ms;
 }
 
 enum copy_need copy_need(const struct config *c, const struct config_job *job, uint32_t index,
@@ -89,7 +110,7 @@ enum copy_need copy_need(const struct config *c, const struct config_job *job, u
 	if (copy->generation == job->generation && !copy_is_restarted(job, copy)) {
 		if (!config_job_is_scheduled(job->def))
 			return COPY_NEED_NOTHING;
-		if (schedule_now(job->def, now) < schedule_next(job, copy))
+		if (schedule_now(job->def, now) < schedule_next(job, copy, now))
 			return COPY_NEED_TIME;
 	}
 	/* The first one is the root, which has the logs. The job itself waits for the others. */

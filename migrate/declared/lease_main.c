@@ -31,6 +31,13 @@ static int bind_socket(void)
 	return sock < 0 || bind(sock, (const struct sockaddr *)&name, sizeof(name)) ? -1 : sock;
 }
 
+static int open_pipe(void)
+{
+	int ends[2];
+
+	return pipe(ends) ? -1 : dup2(ends[0], JOB_LEASE_PIPE_FD);
+}
+
 static int die_at(timer_t timer, uint64_t ms)
 {
 	const struct itimerspec when = { .it_value = { (time_t)(ms / 1000),
@@ -81,7 +88,7 @@ int main(int argc, char **argv)
 	/* Load on the node must not end its jobs. */
 	sched_setscheduler(0, SCHED_FIFO, &(struct sched_param){ 1 });
 	mlockall(MCL_CURRENT | MCL_ONFAULT);
-	sock = lock < 0 ? -1 : bind_socket();
+	sock = lock < 0 || open_pipe() < 0 ? -1 : bind_socket();
 	if (sock >= 0 && !timer_create(CLOCK_BOOTTIME, &death, &timer) &&
 	    !die_at(timer, boot_time_ms() + TIME_JOB_LEASE_MS) && hold(timer, sock, lock))
 		return 0;

@@ -4,20 +4,25 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/openat2.h>
+#include <linux/posix_acl.h>
+#include <linux/posix_acl_xattr.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/fsuid.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/xattr.h>
 
 #include "common/cleanup.h"
-#include "common/file.h"
+#include "common/dir.h"
 #include "common/mounts.h"
 
 #define USUAL_MOUNT "/cluster"
 #define LOGS_DIR ".jobs"
+#define ACCESS_ACL "system.posix_acl_access"
+#define APPEND_FLAGS (O_WRONLY | O_APPEND | O_NONBLOCK)
 
-enum { NAME_SIZE = CONFIG_NAME_MAX + 24 };
+enum { NAME_SIZE = CONFIG_NAME_MAX + 24, USER_FILES_MAX = 4 * CONFIG_USER_COPIES_MAX };
 
 /* Any user can mount a FUSE filesystem of that type, but not as root. */
 static bool is_whole_tree(const struct mounts *all, const struct mounts_entry *e)
@@ -69,62 +74,146 @@ static int open_in(int dir, const char *name, unsigned flags)
 	return fd < 0 ? -errno : fd;
 }
 
-/* -EPERM: another user has created it. */
-static int enter(int parent, const char *name, uint32_t owner, mode_t mode)
+static int open_dir(int parent, const char *name, mode_t mode)
 {
-	_cleanup_close_ int dir = open_in(parent, name, O_RDONLY | O_DIRECTORY);
-	struct stat st;
+	const int dir = open_in(parent, name, O_RDONLY | O_DIRECTORY);
 
 	if (dir == -ENOENT && (!mkdirat(parent, name, mode) || errno == EEXIST))
-		dir = open_in(parent, name, O_RDONLY | O_DIRECTORY);
-	if (dir < 0 || fstat(dir, &st))
-		return dir < 0 ? dir : -errno;
-	if (st.st_uid == owner)
-		return TAKE_FD(dir);
-	if (st.st_uid)
-		return -EPERM;
-	return fchown(dir, owner, (gid_t)-1) ? -errno : TAKE_FD(dir);
+		return open_in(parent, name, O_RDONLY | O_DIRECTORY);
+	return dir;
 }
 
-static int open_user_dir(uint32_t owner)
+/* Set when the mount has the option noacl. Only one thread writes logs. */
+static bool ignores_acls;
+
+/* Gives FD to root, and lets READER have RIGHTS. 0 or -errno. */
+static int share_with(int fd, uint32_t reader, uint16_t rights)
 {
-	_cleanup_close_ int top = -1, logs = -1;
+	const uint32_t none = (uint32_t)ACL_UNDEFINED_ID;
+	const struct {
+		struct posix_acl_xattr_header header;
+		struct posix_acl_xattr_entry entries[5];
+	} acl = { { POSIX_ACL_XATTR_VERSION },
+		  { { ACL_USER_OBJ, rights | ACL_WRITE, none },
+		    { ACL_USER, rights, reader },
+		    { ACL_GROUP_OBJ, 0, none },
+		    { ACL_MASK, rights, none },
+		    { ACL_OTHER, 0, none } } };
+	struct stat st;
+
+	if (fsetxattr(fd, ACCESS_ACL, &acl, sizeof(acl), 0) || fstat(fd, &st))
+		return -errno;
+	ignores_acls = !(st.st_mode & S_IRGRP);
+	if (ignores_acls && S_ISDIR(st.st_mode))
+		return -EOPNOTSUPP;
+	return fchown(fd, 0, 0) ? -errno : 0;
+}
+
+static bool is_shared(int fd, const struct stat *st)
+{
+	return !st->st_uid && fgetxattr(fd, ACCESS_ACL, NULL, 0) > 0;
+}
+
+/* Without ACLs only the directory's owner could read it. -EPERM: another user has created it. */
+static int open_user_dir(const struct log_file *log, bool *ret_is_of_user)
+{
+	_cleanup_close_ int top = -1, logs = -1, dir = -1;
 	char path[PATH_MAX];
+	struct stat st;
 
 	if (!log_file_find_mount(path))
 		return -ENODEV;
 	top = open(path, O_PATH | O_CLOEXEC);
-	logs = top < 0 ? -errno : enter(top, LOGS_DIR, 0, 0755);
-	snprintf(path, sizeof(path), "%u", owner);
-	return logs < 0 ? logs : enter(logs, path, owner, 0700);
+	logs = top < 0 ? -errno : open_dir(top, LOGS_DIR, 0755);
+	if (logs < 0 || fstat(logs, &st) || st.st_uid)
+		return logs < 0 ? logs : -EPERM;
+	snprintf(path, sizeof(path), "%u", log->owner);
+	dir = open_dir(logs, path, 0700);
+	if (dir < 0 || fstat(dir, &st) || (st.st_uid && st.st_uid != log->owner))
+		return dir < 0 ? dir : -EPERM;
+	*ret_is_of_user = log->owner && !is_shared(dir, &st) &&
+			  (log->level < LOG_FILE_ACL_LEVEL || ignores_acls ||
+			   share_with(dir, log->owner, ACL_READ | ACL_EXECUTE));
+	if (*ret_is_of_user && !st.st_uid && fchown(dir, log->owner, (gid_t)-1))
+		return -errno;
+	return TAKE_FD(dir);
 }
 
-static int append(int dir, const struct log_file *log, const char *bytes, size_t len)
+/* Logs outlast their jobs, and a user can declare any number of names, one after the other. */
+static void remove_oldest_if_full(int dir)
+{
+	_cleanup_dir_ DIR *entries = fdopendir(open_in(dir, ".", O_RDONLY | O_DIRECTORY));
+	char oldest[NAME_MAX + 1] = "";
+	const struct dirent *e;
+	time_t oldest_s = 0;
+	size_t nr = 0;
+	struct stat st;
+
+	while (entries && (e = readdir(entries))) {
+		if (fstatat(dir, e->d_name, &st, AT_SYMLINK_NOFOLLOW) || !S_ISREG(st.st_mode))
+			continue;
+		if (!nr++ || st.st_mtime < oldest_s) {
+			oldest_s = st.st_mtime;
+			snprintf(oldest, sizeof(oldest), "%s", e->d_name);
+		}
+	}
+	if (nr >= USER_FILES_MAX)
+		unlinkat(dir, oldest, 0);
+}
+
+static int rotate(int dir, const struct log_file *log)
 {
 	char name[NAME_SIZE], old[NAME_SIZE];
+
+	name_of(log, "", name);
+	name_of(log, LOG_FILE_OLD, old);
+	return renameat(dir, name, dir, old) ? -errno : 0;
+}
+
+/* The directory may have been the user's, so any file that CFS has not shared may be a trap. */
+static int open_shared(int dir, const struct log_file *log, const char *name)
+{
+	_cleanup_close_ int file = open_in(dir, name, APPEND_FLAGS);
+	struct stat st;
+	int r;
+
+	if (file >= 0 && !fstat(file, &st) && st.st_nlink == 1 && is_shared(file, &st))
+		return TAKE_FD(file);
+	if (file != -ENOENT)
+		rotate(dir, log);
+	cleanup_close_p(&file);
+	remove_oldest_if_full(dir);
+	file = open_in(dir, name, APPEND_FLAGS | O_CREAT | O_EXCL);
+	r = file < 0 ? file : share_with(file, log->owner, ACL_READ);
+	return r ?: TAKE_FD(file);
+}
+
+static int append(int dir, const struct log_file *log, bool shares, const char *bytes, size_t len)
+{
+	char name[NAME_SIZE];
 	_cleanup_close_ int file = -1;
 	struct stat st;
 
 	name_of(log, "", name);
-	file = open_in(dir, name, O_WRONLY | O_APPEND | O_CREAT | O_NONBLOCK);
+	file = shares ? open_shared(dir, log, name) : open_in(dir, name, APPEND_FLAGS | O_CREAT);
 	if (file < 0 || fstat(file, &st))
 		return file < 0 ? file : -errno;
 	for (ssize_t n; len; bytes += n, len -= (size_t)n, st.st_size += n)
 		if ((n = write(file, bytes, len)) < 0)
 			return -errno;
-	name_of(log, LOG_FILE_OLD, old);
-	return st.st_size >= LOG_FILE_MAX && renameat(dir, name, dir, old) ? -errno : 0;
+	return st.st_size >= LOG_FILE_MAX ? rotate(dir, log) : 0;
 }
 
 int log_file_append(const struct log_file *log, const void *bytes, size_t len)
 {
-	_cleanup_close_ int dir = open_user_dir(log->owner);
+	bool is_of_user = false;
+	_cleanup_close_ int dir = open_user_dir(log, &is_of_user);
 	int r;
 
 	if (dir < 0)
 		return dir;
-	setfsuid(log->owner);
-	r = append(dir, log, bytes, len);
+	setfsuid(is_of_user ? log->owner : 0);
+	r = append(dir, log, log->owner && !is_of_user, bytes, len);
 	setfsuid(0);
 	return r;
 }

@@ -9,28 +9,41 @@
 #include "common/encoding/utf8.h"
 #include "common/escape.h"
 #include "common/input.h"
-#include "migrate/declared/schedule.h"
+#include "migrate/declared/calendar.h"
+#include "migrate/declared/container.h"
 #include "migrate/declared/unit_internal.h"
 #include "migrate/deputy/order.h"
 
+enum { RUNNER_SLACK_S = 10 };
+
 const struct unit_key_info unit_keys[UNIT_KEYS] = {
-#define KEY(id, section, name, type, min, max, restarts) \
-	[UNIT_##id] = { section, name, TYPE_##type, min, max, restarts },
+#define KEY(id, section, name, type, min, max, restarts, level) \
+	[UNIT_##id] = { section, name, TYPE_##type, min, max, restarts, level },
 #include "migrate/declared/unit.def"
 #undef KEY
 };
 
 /* The position of a choice is its number. */
 static const char *const choices[UNIT_TYPES] = {
-	[TYPE_KIND] = "simple exec forking oneshot",
+	[TYPE_KIND] = "simple exec forking oneshot notify",
 	[TYPE_RESTART] = "on-failure always no",
 	[TYPE_FORMAT] = "raw qcow2",
 	[TYPE_ACCEL] = "kvm tcg",
 	[TYPE_MIGRATION] = "live stop",
+	[TYPE_KILL_MODE] = "control-group mixed",
+	[TYPE_NETWORK] = "host none",
 };
 
 static const char *const remedies[UNIT_TYPES] = {
 	[TYPE_VARIABLES] = "give NAME=VALUE, with letters, digits and _ in the name",
+	[TYPE_STEPS] = "give one command with closed quotes, and no prefix other than -",
+	[TYPE_FILES] = "give an absolute path, after - if the file may be missing",
+	[TYPE_VOLUMES] =
+		"a named volume would stay on one node, so give /cluster/DIRECTORY:/PATH[:OPTIONS]",
+	[TYPE_PORTS] = "give [[ADDRESS:]PORT:]CONTAINER-PORT[/udp]",
+	[TYPE_IMAGE] = "give a name such as docker.io/library/nginx:1, or an archive's path",
+	[TYPE_KILL_MODE] = "CFS ends all processes of a run, so remove this line",
+	[TYPE_NETWORK] = "give host or none; containers that share a network need a Compose file",
 	[TYPE_JOBS] = "give names of jobs",
 	[TYPE_NODES] = "give names of nodes",
 	[TYPE_ADDRESSES] = "give an IPv4 or IPv6 address without a prefix, or auto",
@@ -40,8 +53,8 @@ static const char *const remedies[UNIT_TYPES] = {
 	[TYPE_WORD] = "give one word",
 	[TYPE_NAME] =
 		"a name has up to 63 letters, digits, _, . and -, and begins with neither . nor -",
-	[TYPE_CALENDAR] =
-		"give a time such as daily, 03:30, \"Mon..Fri 18:00\" or \"*-*-01 04:00 UTC\"",
+	[TYPE_CALENDAR] = "give a time such as daily, 03:30, \"Mon..Fri 18:00 Europe/Rome\" or "
+			  "\"30 3 * * *\"",
 	[TYPE_LIMIT] = "give a number, infinity, or SOFT:HARD",
 	[TYPE_NUMBER] = "give a number",
 	[TYPE_SIZE] = "give a size with its unit, such as 512M",
@@ -50,7 +63,8 @@ static const char *const remedies[UNIT_TYPES] = {
 	[TYPE_MODE] = "give an octal mask such as 0027",
 	[TYPE_SIGNAL] = "give a signal such as SIGINT",
 	[TYPE_FLAG] = "give yes or no",
-	[TYPE_KIND] = "other types are not supported, so give simple, exec, forking or oneshot",
+	[TYPE_KIND] =
+		"other types are not supported, so give simple, exec, forking, oneshot or notify",
 	[TYPE_RESTART] = "give on-failure, always or no",
 	[TYPE_FORMAT] = "give raw or qcow2",
 	[TYPE_ACCEL] = "give kvm or tcg",
@@ -80,6 +94,25 @@ bool unit_fail(const struct unit *u, enum unit_key key, struct unit_error *error
 bool unit_is_list(enum unit_key key)
 {
 	return unit_keys[key].type <= TYPE_ADDRESSES;
+}
+
+bool unit_takes_commas(enum unit_key key)
+{
+	return unit_is_list(key) && unit_keys[key].type >= TYPE_JOBS;
+}
+
+enum unit_key unit_key_called(struct text name)
+{
+	enum unit_key key = 0;
+	char whole[64];
+
+	for (; key < UNIT_KEYS; key++) {
+		snprintf(whole, sizeof(whole), "%s.%s", unit_keys[key].section,
+			 unit_keys[key].name);
+		if (input_is(name, whole) || input_is(name, unit_keys[key].name))
+			break;
+	}
+	return key;
 }
 
 const char *unit_key_name(enum unit_key key)
@@ -159,6 +192,17 @@ static bool is_line(const char *value)
 	       value[0] != ' ' && value[len - 1] != ' ' && value[len - 1] != '\\';
 }
 
+static bool is_step(const char *value)
+{
+	struct wire_writer words = { 0 };
+	const char *command = value + (*value == '-');
+	const bool is_good = !strchr("@-:+!", *command) && !words_split(command, &words) &&
+			     words.len > 1;
+
+	wire_writer_release(&words);
+	return is_good;
+}
+
 /* 0, -EINVAL or -ERANGE. VALUE is not empty. */
 static int check_value(const struct unit_key_info *key, const char *value)
 {
@@ -167,7 +211,23 @@ static int check_value(const struct unit_key_info *key, const char *value)
 
 	switch ((int)key->type) {
 	case TYPE_COMMAND:
+	case TYPE_WORDS:
 		return 0;
+	case TYPE_STEPS:
+		is_good = is_good && is_step(value);
+		break;
+	case TYPE_FILES:
+		is_good &= value[*value == '-'] == '/';
+		break;
+	case TYPE_VOLUMES:
+		is_good &= container_volume_is_good(value);
+		break;
+	case TYPE_PORTS:
+		is_good &= container_port_is_good(value);
+		break;
+	case TYPE_IMAGE:
+		is_good &= container_image_is_good(value);
+		break;
 	case TYPE_VARIABLES:
 		return name_len && value[name_len] == '=' ? 0 : -EINVAL;
 	case TYPE_JOBS:
@@ -239,11 +299,11 @@ bool unit_set(struct unit *u, enum unit_key key, const char *value, struct unit_
 	if (r)
 		return unit_fail(u, key, error, "%.80s is not valid: %s", value,
 				 remedy_of(type, value));
-	if (!unit_is_list(key) || (!*value && type != TYPE_COMMAND))
+	if (!unit_is_list(key) || (!*value && type > TYPE_WORDS))
 		list->len = 0;
 	if (type == TYPE_VARIABLES && *value)
 		words_assign(list, value);
-	else if (type == TYPE_COMMAND || (*value && !has_word(list, value)))
+	else if (type <= TYPE_WORDS || (*value && (type == TYPE_STEPS || !has_word(list, value))))
 		words_add(list, value);
 	/* A choice is accepted in any case, and its readers compare it as text. */
 	for (size_t i = 0; choices[type] && i < list->len; i++)
@@ -288,120 +348,67 @@ const char *unit_join(const struct unit *u, enum unit_key key, struct wire_write
 
 /* ---- the whole ---- */
 
-static bool check_addresses(const struct unit *u, struct unit_error *error)
+bool unit_notifies(const struct unit *u)
 {
-	struct ip ips[3] = { 0 };
-	size_t nr = 0;
-
-	WORDS_FOREACH(word, &u->values[UNIT_ADDRESS])
-	if (nr < ARRAY_LEN(ips))
-		ip_parse(word, &ips[nr++]);
-	if (nr > 2 ||
-	    (nr == 2 && (!ips[0].family || !ips[1].family || ips[0].family == ips[1].family)))
-		return unit_fail(u, UNIT_ADDRESS, error,
-				 "give auto alone, or at most one IPv4 and one IPv6 address");
-	if (ips[0].family && unit_number(u, UNIT_COUNT, 1) > 1)
-		return unit_fail(u, UNIT_ADDRESS, error,
-				 "the copies cannot share an address: give auto, or no address and "
-				 "put them behind cfs service");
-	return true;
+	return !strcmp(unit_text(u, UNIT_TYPE) ?: "", "notify");
 }
 
-static bool check_vm(const struct unit *u, struct unit_error *error)
+bool unit_is_container(const struct unit *u)
 {
-	const bool is_vm = unit_text(u, UNIT_DISK);
-
-	for (enum unit_key key = UNIT_FORMAT; key <= UNIT_MIGRATION && !is_vm; key++)
-		if (unit_text(u, key))
-			return unit_fail(u, key, error, "it is for virtual machines: name a disk");
-	if (!is_vm)
-		return true;
-	if (unit_text(u, UNIT_EXEC_START))
-		return unit_fail(u, UNIT_DISK, error, "a job has a command or a disk: give one");
-	if (unit_number(u, UNIT_PAIR, 0))
-		return unit_fail(u, UNIT_PAIR, error,
-				 "a virtual machine cannot be paired: leave it out");
-	if (unit_number(u, UNIT_COUNT, 1) > 1)
-		return unit_fail(u, UNIT_COUNT, error,
-				 "two machines would destroy one disk: declare a job for each");
-	for (enum unit_key key = UNIT_INITRD; key <= UNIT_APPEND; key++)
-		if (unit_text(u, key) && !unit_text(u, UNIT_KERNEL))
-			return unit_fail(u, key, error, "it needs a kernel: name one");
-	return true;
+	return unit_text(u, UNIT_IMAGE) || unit_text(u, UNIT_COMPOSE);
 }
 
-static bool check_command(const struct unit *u, struct unit_error *error)
+bool unit_keeps_runner(const struct unit *u)
 {
-	const char *command = unit_text(u, UNIT_EXEC_START);
-
-	if (!unit_text(u, UNIT_DISK) && (!command || !*command))
-		return unit_fail(u, UNIT_EXEC_START, error, "the command is missing");
-	return true;
+	return unit_text(u, UNIT_STOP) || unit_text(u, UNIT_STOP_POST) || unit_notifies(u) ||
+	       unit_is_container(u);
 }
 
-static bool check_schedule(const struct unit *u, struct unit_error *error)
+bool unit_has_runner(const struct unit *u)
 {
-	if (unit_text(u, UNIT_CALENDAR) && unit_text(u, UNIT_EVERY))
-		return unit_fail(u, UNIT_EVERY, error,
-				 "the job has a calendar time too: give only one");
-	return true;
+	return unit_keeps_runner(u) || unit_text(u, UNIT_START_PRE) ||
+	       unit_text(u, UNIT_ENVIRONMENT_FILE);
 }
 
-static bool check_health(const struct unit *u, struct unit_error *error)
+uint64_t unit_start_seconds(const struct unit *u)
 {
-	if (unit_is_oneshot(u) && unit_text(u, UNIT_CHECK))
-		return unit_fail(u, UNIT_CHECK, error,
-				 "a oneshot job is ready when it has finished: leave it out");
-	for (enum unit_key key = UNIT_CHECK_INTERVAL; key <= UNIT_CHECK_FAILURES; key++)
-		if (unit_text(u, key) && !unit_text(u, UNIT_CHECK))
-			return unit_fail(u, key, error, "the job has no health check: give one");
-	return true;
+	return unit_number(u, UNIT_START_TIMEOUT,
+			   unit_is_container(u) ? UNIT_PULL_TIMEOUT_S : UNIT_START_TIMEOUT_S);
 }
 
-static bool check_pair(const struct unit *u, struct unit_error *error)
+/* cfs-unit gives each stage the whole time, and needs a moment itself. */
+uint64_t unit_stop_seconds(const struct unit *u)
 {
-	if (unit_text(u, UNIT_EPOCH) && !unit_number(u, UNIT_PAIR, 0))
-		return unit_fail(u, UNIT_EPOCH, error, "it is for a pair: pair the job");
-	return true;
+	const uint64_t each = unit_number(u, UNIT_STOP_TIMEOUT, UNIT_STOP_TIMEOUT_S);
+
+	if (!unit_keeps_runner(u))
+		return each;
+	return each * (1U + !!unit_text(u, UNIT_STOP) + !!unit_text(u, UNIT_STOP_POST)) +
+	       RUNNER_SLACK_S;
 }
 
-bool unit_check_all(const struct unit *u, unit_report report, void *ctx)
+enum unit_key unit_key_beyond(const struct unit *u, uint32_t level)
 {
-	static bool (*const checks[])(const struct unit *, struct unit_error *) = {
-		check_command, check_schedule, check_health, check_pair, check_vm, check_addresses,
-	};
-	struct unit_error error;
-	bool is_good = true;
+	const char *calendar = unit_text(u, UNIT_CALENDAR);
+	enum unit_key key = 0;
 
-	for (size_t i = 0; i < ARRAY_LEN(checks); i++) {
-		if (checks[i](u, &error))
-			continue;
-		report(ctx, &error);
-		is_good = false;
-	}
-	return is_good;
-}
-
-void unit_keep_first(void *ctx, const struct unit_error *error)
-{
-	struct unit_error *first = ctx;
-
-	if (!*first->text)
-		*first = *error;
-}
-
-bool unit_check(const struct unit *u, struct unit_error *error)
-{
-	*error->text = 0;
-	return unit_check_all(u, unit_keep_first, error);
+	if (level < unit_keys[UNIT_STOP].level && unit_notifies(u))
+		return UNIT_TYPE;
+	if (calendar && level < calendar_level(calendar))
+		return UNIT_CALENDAR;
+	while (key < UNIT_KEYS && (!unit_text(u, key) || level >= unit_keys[key].level))
+		key++;
+	return key;
 }
 
 bool unit_needs_restart(const struct unit *a, const struct unit *b)
 {
 	for (enum unit_key key = 0; key < UNIT_KEYS; key++) {
 		const struct wire_writer *x = &a->values[key], *y = &b->values[key];
+		const bool is_of_runner = key == UNIT_KILL_SIGNAL || key == UNIT_KILL_MODE ||
+					  key == UNIT_STOP_TIMEOUT;
 
-		if (unit_keys[key].restarts &&
+		if ((unit_keys[key].restarts || (is_of_runner && unit_keeps_runner(a))) &&
 		    (x->len != y->len || (x->len && memcmp(x->buf, y->buf, x->len) != 0)))
 			return true;
 	}

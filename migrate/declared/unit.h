@@ -23,6 +23,7 @@ enum { UNIT_FILE_MAX = 64 << 10, UNIT_ERROR_MAX = 400 };
 /* What holds unless a key says otherwise. */
 enum {
 	UNIT_START_TIMEOUT_S = 90,
+	UNIT_PULL_TIMEOUT_S = 900, /* the same for a container */
 	UNIT_STOP_TIMEOUT_S = 30,
 	UNIT_CHECK_INTERVAL_S = 5,
 	UNIT_CHECK_TIMEOUT_S = 5,
@@ -54,8 +55,16 @@ bool unit_fail(const struct unit *u, enum unit_key key, struct unit_error *error
 bool unit_set(struct unit *u, enum unit_key key, const char *value, struct unit_error *error);
 /* Do the keys fit together? */
 bool unit_check(const struct unit *u, struct unit_error *error);
+/* As unit_check(), but goes on after a mistake. */
+bool unit_check_all(const struct unit *u, unit_report report, void *ctx);
 bool unit_is_list(enum unit_key key);
+/* Is it a list whose items commas separate? */
+bool unit_takes_commas(enum unit_key key);
 const char *unit_key_name(enum unit_key key);
+/* NAME is KEY or SECTION.KEY, in any case. UNIT_KEYS: there is none. */
+enum unit_key unit_key_called(struct text name);
+/* A key that nodes may be unable to read at this cluster level, or UNIT_KEYS. */
+enum unit_key unit_key_beyond(const struct unit *u, uint32_t level);
 /* Must a job whose settings change from A to B begin a new run? */
 bool unit_needs_restart(const struct unit *a, const struct unit *b);
 
@@ -65,6 +74,16 @@ const char *unit_text(const struct unit *u, enum unit_key key);
 uint64_t unit_number(const struct unit *u, enum unit_key key, uint64_t fallback);
 /* Such a job is never ready, so the jobs after it wait until it has finished. */
 bool unit_is_oneshot(const struct unit *u);
+/* Its command says when it is ready (sd_notify(3)). */
+bool unit_notifies(const struct unit *u);
+/* It has an image or a Compose file. */
+bool unit_is_container(const struct unit *u);
+/* Is cfs-unit(8) the first process of a run? It may then stay, or execute the command. */
+bool unit_has_runner(const struct unit *u);
+bool unit_keeps_runner(const struct unit *u);
+/* How long a run may take to become ready, and to end. */
+uint64_t unit_start_seconds(const struct unit *u);
+uint64_t unit_stop_seconds(const struct unit *u);
 /* False if the key is not set. */
 bool unit_limit(const struct unit *u, enum unit_key key, struct rlimit *ret_limit);
 /* The words with blanks between them, and a NUL. Returns the text of W. */
@@ -81,6 +100,10 @@ bool unit_parse_job(struct unit *u, const struct config_job *job, struct unit_er
  * lines are good, because a faulty line leaves its key unset.
  */
 bool unit_parse_all(struct unit *u, struct text text, unit_report report, void *ctx);
+/* The same without unit_check_all(), for a file that has a part of the settings. */
+bool unit_parse_lines(struct unit *u, struct text text, unit_report report, void *ctx);
+/* Sets a key as the line KEY=VALUE would, but without specifiers. */
+bool unit_set_line(struct unit *u, enum unit_key key, const char *value, struct unit_error *error);
 /* Appends the file. The same settings always give the same text. */
 void unit_format(const struct unit *u, struct wire_writer *w);
 

@@ -6,7 +6,7 @@
 #include "common/input.h"
 #include "migrate/declared/unit_internal.h"
 
-enum { MISTAKES_MAX = 20 }; /* a file with more is hardly a unit file */
+enum { MISTAKES_MAX = 50 }; /* a hardened unit has up to 40 lines of sandbox */
 
 struct parser {
 	struct unit *unit;
@@ -44,30 +44,47 @@ static bool is_target(const char *name)
 			      name);
 }
 
-static bool set_words(struct parser *p, enum unit_key key, char *value)
+static bool set_words(struct unit *u, enum unit_key key, const char *text, struct unit_error *error)
 {
 	const enum unit_type type = unit_keys[key].type;
+	_cleanup_free_ char *value = strdup(text);
 	struct wire_writer words = { 0 };
 	const char *problem;
 	bool is_good = true;
 
-	for (char *comma; type > TYPE_VARIABLES && (comma = strchr(value, ','));)
+	if (!value)
+		return unit_fail(u, key, error, "out of memory");
+	for (char *comma; unit_takes_commas(key) && (comma = strchr(value, ','));)
 		*comma = ' ';
-	if (type == TYPE_COMMAND && unit_text(p->unit, key))
-		return unit_fail(p->unit, key, p->error,
-				 "a job has one command: run several from a script");
+	if (type == TYPE_COMMAND && unit_text(u, key))
+		return unit_fail(u, key, error,
+				 "a job has one command: make the earlier ones ExecStartPre");
 	if (type == TYPE_COMMAND && strchr("@-:+!", *value))
-		return unit_fail(p->unit, key, p->error,
-				 "the prefix %c is not supported: leave it out", *value);
+		return unit_fail(u, key, error, "the prefix %c is not supported: leave it out",
+				 *value);
 	problem = words_split(value, &words);
 	if (problem || words.err)
-		is_good = unit_fail(p->unit, key, p->error, "%s", problem ?: "out of memory");
+		is_good = unit_fail(u, key, error, "%s", problem ?: "out of memory");
 	else
 		WORDS_FOREACH(word, &words)
-	is_good = is_good && ((key == UNIT_AFTER && is_target(word)) ||
-			      unit_set(p->unit, key, word, p->error));
+	is_good = is_good &&
+		  ((key == UNIT_AFTER && is_target(word)) || unit_set(u, key, word, error));
 	wire_writer_release(&words);
 	return is_good;
+}
+
+bool unit_set_line(struct unit *u, enum unit_key key, const char *value, struct unit_error *error)
+{
+	char text[24];
+
+	value = unit_line_value(key, value, text);
+	if (!*value) {
+		u->values[key].len = 0;
+		return true;
+	}
+	if (unit_is_list(key) && !unit_type_has_lines(unit_keys[key].type))
+		return set_words(u, key, value, error);
+	return unit_set(u, key, value, error);
 }
 
 static bool set_key(struct parser *p, enum unit_key key, char *value)
@@ -75,24 +92,9 @@ static bool set_key(struct parser *p, enum unit_key key, char *value)
 	p->unit->lines[key] = p->line;
 	if (unit_keys[key].type <= TYPE_PATH && !undouble_percents(value))
 		return unit_fail(p->unit, key, p->error,
-				 "specifiers are not supported: write %%%% for a percent sign");
-	if (!*value) {
-		p->unit->values[key].len = 0;
-		return true;
-	}
-	return unit_is_list(key) ? set_words(p, key, value) :
-				   unit_set(p->unit, key, value, p->error);
-}
-
-/* These say what holds for each job anyway. */
-static bool is_implied(const struct parser *p, const char *name, const char *value)
-{
-	bool is_on;
-
-	if (!strcmp(p->section, "Timer") && !strcmp(name, "Persistent"))
-		return !input_flag(input_of(value), &is_on) && is_on;
-	return !strcmp(p->section, "Install") || !strncmp(p->section, "X-", 2) ||
-	       !strncmp(name, "X-", 2) || !strcmp(name, "Documentation");
+				 "specifiers are not supported: write the value, or %%%% for a "
+				 "percent sign");
+	return unit_set_line(p->unit, key, value, p->error);
 }
 
 /* Not input_trim(): a byte order mark at the start of a value is the user's text. */
@@ -109,6 +111,7 @@ static char *trim(char *text)
 static bool take_setting(struct parser *p, char *line)
 {
 	char *value = strchr(line, '=');
+	enum unit_key similar;
 	const char *name;
 
 	if (!value)
@@ -118,20 +121,22 @@ static bool take_setting(struct parser *p, char *line)
 	value = trim(value);
 	if (!*p->section)
 		return FAIL(p, "%.60s stands before the first section: begin with [Service]", name);
-	if (is_implied(p, name, value))
+	if (unit_line_is_harmless(p->section, name, value))
 		return true;
-	for (enum unit_key key = 0; key < UNIT_KEYS; key++) {
-		const struct unit_key_info *k = &unit_keys[key];
-
-		if (strcasecmp(name, k->name) != 0)
-			continue;
-		if (strcmp(name, k->name) != 0 || strcmp(p->section, k->section) != 0)
-			return FAIL(p, "[%s] has no key %s: write %s in [%s]", p->section, name,
-				    k->name, k->section);
-		return set_key(p, key, value);
-	}
-	return FAIL(p, "%.60s=%.40s is not supported in [%s]: see cfs-job(5)", name, value,
-		    p->section);
+	if (!strcmp(p->section, "Service") && !strcmp(name, "TimeoutSec"))
+		return set_key(p, UNIT_START_TIMEOUT, value) &&
+		       set_key(p, UNIT_STOP_TIMEOUT, value);
+	for (enum unit_key key = 0; key < UNIT_KEYS; key++)
+		if (!strcmp(name, unit_keys[key].name) &&
+		    !strcmp(p->section, unit_keys[key].section))
+			return set_key(p, key, value);
+	similar = unit_key_called(input_of(name));
+	if (similar < UNIT_KEYS && !unit_line_remedy(name))
+		return FAIL(p, "[%s] has no key %s: write %s in [%s]", p->section, name,
+			    unit_keys[similar].name, unit_keys[similar].section);
+	return FAIL(p, "%.60s=%.40s is not supported in [%s]: %s", name, value, p->section,
+		    unit_line_remedy(name) ?:
+			    "remove this line if the job can do without it; see cfs-job(5)");
 }
 
 static bool take_section(struct parser *p, const char *line)
@@ -142,12 +147,14 @@ static bool take_section(struct parser *p, const char *line)
 	if (line[len + 1] == ']')
 		strncat(p->section, line + 1,
 			len < sizeof(p->section) ? len : sizeof(p->section) - 1);
-	if (job_names_have("Unit Service Timer VM Cluster Install", p->section) ||
+	if (job_names_have("Unit Service Timer VM Container Cluster Install", p->section) ||
 	    !strncmp(p->section, "X-", 2))
 		return true;
 	/* Its keys are skipped, as those of an extension are. */
 	strcpy(p->section, "X-");
-	return FAIL(p, "%.60s is no section: give [Unit], [Service], [Timer], [VM] or [Cluster]",
+	return FAIL(p,
+		    "%.60s is no section: give [Unit], [Service], [Timer], [VM], [Container] or "
+		    "[Cluster]",
 		    line);
 }
 
@@ -207,7 +214,7 @@ static bool take_lines(struct parser *p, struct text text, struct wire_writer *j
 	return take_line(p, joined);
 }
 
-bool unit_parse_all(struct unit *u, struct text text, unit_report report, void *ctx)
+bool unit_parse_lines(struct unit *u, struct text text, unit_report report, void *ctx)
 {
 	struct unit_error error;
 	struct parser p = { u, &error, report, ctx };
@@ -216,7 +223,12 @@ bool unit_parse_all(struct unit *u, struct text text, unit_report report, void *
 	if (!take_lines(&p, input_skip_bom(text), &joined))
 		report_line(&p);
 	wire_writer_release(&joined);
-	return !p.nr_mistakes && unit_check_all(u, report, ctx);
+	return !p.nr_mistakes;
+}
+
+bool unit_parse_all(struct unit *u, struct text text, unit_report report, void *ctx)
+{
+	return unit_parse_lines(u, text, report, ctx) && unit_check_all(u, report, ctx);
 }
 
 bool unit_parse(struct unit *u, struct text text, struct unit_error *error)
@@ -260,11 +272,11 @@ static void put_key(struct wire_writer *w, const struct unit *u, enum unit_key k
 		/* Quotes keep the first byte from being a prefix. */
 		else if (info->type == TYPE_COMMAND && strchr("@-:+!", *word))
 			text_put(&value, "\"\"", 2);
-		if (unit_is_list(key))
+		if (unit_is_list(key) && !unit_type_has_lines(info->type))
 			words_quote(&value, word);
 		else
 			text_put(&value, word, strlen(word));
-		if (info->type == TYPE_VARIABLES)
+		if (info->type == TYPE_VARIABLES || unit_type_has_lines(info->type))
 			put_line(w, info, &value);
 	}
 	if (value.len)

@@ -182,9 +182,9 @@ static int open_other_mounts(pid_t caller)
 	return TAKE_FD(mounts);
 }
 
-int guest_spawn(struct service *svc, const char *id, uint32_t home, uint32_t moves, pid_t caller, struct guest **ret_guest)
+static int spawn(struct service *svc, const char *id, uint32_t home, uint32_t moves, int mounts, const struct guest *checked,
+		 struct guest **ret_guest)
 {
-	_cleanup_close_ int mounts = caller ? open_other_mounts(caller) : -1;
 	enum jobctl_stay restored = home == svc->conf.node_id ? JOBCTL_HOME : JOBCTL_AWAY;
 	char program[4096];
 	struct guest *g;
@@ -201,7 +201,10 @@ int guest_spawn(struct service *svc, const char *id, uint32_t home, uint32_t mov
 		return -ENOMEM;
 	g->job.home = home;
 	snprintf(program, sizeof(program), "%s/cfs-job", svc->conf.programs);
-	r = jobctl_spawn(program, g->sock, moves ? restored : JOBCTL_STARTED, svc->conf.pid_bits, mounts, &pid);
+	if (checked)
+		r = jobctl_spawn_check(program, g->sock, checked->jc, &pid);
+	else
+		r = jobctl_spawn(program, g->sock, moves ? restored : JOBCTL_STARTED, svc->conf.pid_bits, mounts, &pid);
 	if (!r) {
 		give_cgroup(g, pid);
 		r = jobctl_connect(svc->loop, g->sock, pid, guest_down, g, &g->jc);
@@ -217,6 +220,18 @@ int guest_spawn(struct service *svc, const char *id, uint32_t home, uint32_t mov
 		svc->guest_events->spawned(g);
 	*ret_guest = g;
 	return 0;
+}
+
+int guest_spawn(struct service *svc, const char *id, uint32_t home, uint32_t moves, pid_t caller, struct guest **ret_guest)
+{
+	_cleanup_close_ int mounts = caller ? open_other_mounts(caller) : -1;
+
+	return spawn(svc, id, home, moves, mounts, NULL, ret_guest);
+}
+
+int guest_spawn_check(const struct guest *checked, const char *id, struct guest **ret_guest)
+{
+	return spawn(checked->svc, id, checked->svc->conf.node_id, 0, -1, checked, ret_guest);
 }
 
 void guest_kill(struct guest *g)

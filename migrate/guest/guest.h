@@ -34,6 +34,7 @@ struct guest {
 	int layers; /* of its private files (private.h); -1: it has none, or nothing more in them is
 		       to go home */
 	bool is_vm; /* its root is the QEMU of cfs run --vm */
+	bool is_container; /* of a declared job */
 	struct vm *vm; /* of migrate/vm/vm.h; NULL: none yet */
 	struct keeper *keeper; /* of a declared job (migrate/declared/daemon/keeper.h); else NULL */
 	char sock[256];
@@ -76,6 +77,8 @@ int guest_caller_socket(const struct guest *g, int fd);
  * svc->guests. It gets the mounts of CALLER, unless that is 0. 0 or -errno. */
 int guest_spawn(struct service *svc, const char *id, uint32_t home, uint32_t moves, pid_t caller,
 		struct guest **ret_guest);
+/* The same for a health check, which shares the files and pids of CHECKED, and ends with it. */
+int guest_spawn_check(const struct guest *checked, const char *id, struct guest **ret_guest);
 /* It gets LIMITS (limits.h), which its cfs-job, and the criu of its next move, are not under. 0 or
  * -errno, and which one failed. */
 int guest_limit(struct guest *g, const char *limits, char ret_name[LIMIT_NAME_LEN]);

@@ -2,6 +2,7 @@
 #include "migrate/guest/jobctl.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <linux/sched.h>
 #include <sched.h>
@@ -18,6 +19,7 @@
 #include "cluster/local/pid_max.h"
 #include "common/cleanup.h"
 #include "common/unix.h"
+#include "migrate/job/job_check.h"
 
 #define LISTENER_FD 3
 
@@ -83,6 +85,42 @@ int jobctl_spawn(const char *program, const char *sock_path, enum jobctl_stay st
 		child_exec(program, sock_path, stay, pid_bits, listener);
 	*ret_pid = pid;
 	return 0;
+}
+
+static void exec_check(const char *program, const char *path, int listener, int target)
+{
+	sigset_t none;
+
+	sigemptyset(&none);
+	sigprocmask(SIG_SETMASK, &none, NULL);
+	listener = fcntl(listener, F_DUPFD, JOB_CHECK_TARGET_FD + 1);
+	target = fcntl(target, F_DUPFD, JOB_CHECK_TARGET_FD + 1);
+	if (dup2(listener, LISTENER_FD) < 0 || dup2(target, JOB_CHECK_TARGET_FD) < 0)
+		_exit(126);
+	close_range(JOB_CHECK_TARGET_FD + 1, ~0u, 0);
+	execl(program, "cfs-job", path, "check", (char *)NULL);
+	_exit(127);
+}
+
+int jobctl_spawn_check(const char *program, const char *sock_path, const struct jobctl *target, pid_t *ret_pid)
+{
+	_cleanup_close_ int listener = unix_listen(SOCK_SEQPACKET | SOCK_NONBLOCK, 0600, 4, "%s", sock_path);
+	_cleanup_close_ int own = open("/proc/self/ns/pid", O_RDONLY | O_CLOEXEC);
+	struct clone_args args = { .exit_signal = SIGCHLD };
+	int r;
+
+	if (listener < 0)
+		return listener;
+	if (own < 0 || setns(target->pidfd, CLONE_NEWPID))
+		return -errno;
+	*ret_pid = (pid_t)syscall(SYS_clone3, &args, sizeof(args));
+	if (*ret_pid == 0)
+		exec_check(program, sock_path, listener, target->pidfd);
+	r = *ret_pid < 0 ? -errno : 0;
+	/* All later children would start in that job. */
+	if (setns(own, CLONE_NEWPID))
+		abort();
+	return r;
 }
 
 static void handle_closed(uv_handle_t *h)

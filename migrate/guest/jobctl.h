@@ -30,6 +30,8 @@ enum jobctl_stay {
 /* Starts PROGRAM (cfs-job) in new pid and mount namespaces, listening at SOCK_PATH. Its pids will have at most PID_BITS. 0 or -errno. */
 int jobctl_spawn(const char *program, const char *sock_path, enum jobctl_stay stay, unsigned pid_bits,
 		 int mounts /* the namespace of which it gets a copy; -1: ours */, pid_t *ret_pid);
+/* The same for a health check (job_check.h), in the namespaces of the cfs-job of TARGET. */
+int jobctl_spawn_check(const char *program, const char *sock_path, const struct jobctl *target, pid_t *ret_pid);
 /* PID: of the cfs-job, as seen here; 0: ask the socket. -ECONNREFUSED: it is not there any more. */
 int jobctl_connect(uv_loop_t *loop, const char *sock_path, pid_t pid, jobctl_down down, void *ctx, struct jobctl **ret_jc);
 /* Kills it, and with it everything in the job. `down` follows. */

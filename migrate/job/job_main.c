@@ -3,7 +3,7 @@
  * cfs-job: PID 1 of a moved (or `cfs run`) job's pid namespace. Reaps, relays stdio, keeps the exit status, starts CRIU
  * inside the job's namespaces. Serves one cfs-migrated at a time over a socket, and outlives it.
  *
- * Started by jobctl_spawn() in new pid and mount namespaces: cfs-job SOCKET [moved|away]. Its death kills everything in the job, so it
+ * Started by jobctl_spawn() in new pid and mount namespaces: cfs-job SOCKET [moved|away|check]. Its death kills everything in the job, so it
  * does little, allocates little, and treats every failure of a request as a failure of that request.
  * One thread, one poll(2) loop.
  */
@@ -25,11 +25,14 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cluster/local/job_lease.h"
 #include "common/array.h"
 #include "common/boot.h"
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/process/children.h"
 #include "migrate/files/homefs/job_dirs.h"
+#include "migrate/job/job_check.h"
 #include "migrate/job/job_exec.h"
 #include "migrate/process/job_ipc.h"
 #include "migrate/net/job_net.h"
@@ -301,7 +304,9 @@ static int execute(struct jobd *j, int *fd)
 		return j->pids < 0 ? -EBADF : 0;
 	case JOB_NODE_LEASE:
 		cleanup_close_p(&j->node_lease);
+		cleanup_close_p(&j->lease_alarm);
 		j->node_lease = TAKE_FD(*fd);
+		j->lease_alarm = job_lease_wake_at_end(j->node_lease);
 		return j->node_lease < 0 ? -EBADF : 0;
 	case JOB_SUPERVISOR: return supervisor_attach(j, fd);
 	case JOB_VM_FILE:
@@ -358,6 +363,8 @@ static void do_request(struct jobd *j, int fd)
 		break;
 	case JOB_QUIT:
 		reply_status(j, &j->in, 0);
+		if (j->is_check)
+			children_kill_all();
 		exit(0);
 	default: reply_status(j, &j->in, execute(j, &fd));
 	}
@@ -471,7 +478,7 @@ static void drain_signals(struct jobd *j)
 
 static void run(struct jobd *j)
 {
-	while (!is_over(j) && !lease_has_expired(j)) {
+	while (!is_over(j) && !lease_has_expired(j) && !(j->is_check && j->state != JOB_EMPTY && j->conn < 0)) {
 		const int timeout_ms = j->ended_at || j->supervisor >= 0 || j->private.nr_mounts || j->lease_until || (j->parent.pid && j->parent.is_dismissed) ? 1000 : -1;
 		struct pollfd p[] = {
 			{ .fd = j->listener, .events = POLLIN },
@@ -532,7 +539,6 @@ static int setup_namespaces(struct jobd *j, bool has_moved, bool is_away)
 	if (mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) || mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL))
 		return -errno;
 	setsid();
-	j->layers = -1;
 	if (!has_moved)
 		return 0;
 	j->layers = job_dirs_make_layers();
@@ -560,18 +566,21 @@ static int setup_signals(void)
 int main(int argc, char **argv)
 {
 	struct jobd *j = calloc(1, sizeof(*j));
+	const bool is_check = argc == 3 && !strcmp(argv[2], "check");
 	int r;
 
-	if (argc < 2 || argc > 3 || !j || getpid() != 1) {
+	if (argc < 2 || argc > 3 || !j || (getpid() == 1) == is_check) {
 		fprintf(stderr, "cfs-job: only cfs-migrated starts this program; see cfs-migrated(8)\n");
 		return 2;
 	}
-	r = setup_namespaces(j, argc == 3, argc == 3 && !strcmp(argv[2], "away"));
+	j->is_check = is_check;
+	j->layers = -1;
+	r = is_check ? job_check_enter() : setup_namespaces(j, argc == 3, argc == 3 && !strcmp(argv[2], "away"));
 	relay_init(&j->relay);
 	j->tty = JOB_TTY_NONE;
 	j->pair = JOB_PAIR_NONE;
 	j->parent = JOB_PARENT_NONE;
-	j->conn = j->criu_sock = j->pages_guard = j->pids = j->node_lease = j->supervisor = -1;
+	j->conn = j->criu_sock = j->pages_guard = j->pids = j->node_lease = j->lease_alarm = j->supervisor = -1;
 	j->job_ends[0] = j->job_ends[1] = j->job_ends[2] = -1;
 	j->path = argv[1];
 	j->sigfd = r ? r : setup_signals();
@@ -582,6 +591,15 @@ int main(int argc, char **argv)
 		return 1;
 	}
 	run(j);
+	if (j->is_check) {
+		children_kill_all();
+		exit(0);
+	}
+	/* cfs-migrated may be stopped, and then keeps the link. The next run needs its address. */
+	if (j->lease_until == 1 && j->has_address) {
+		kill(-1, SIGKILL);
+		job_net_disconnect();
+	}
 	if (!j->children)
 		signals_flush(j);
 	unlink(j->path);

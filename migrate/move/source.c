@@ -518,6 +518,10 @@ void source_start(struct service *svc, const struct source_params *p, source_don
 	}
 	s->done = done;
 	s->done_ctx = ctx;
+	if (p->guest && p->guest->is_container) {
+		refuse(s, -EOPNOTSUPP, "a container cannot move: cfs job set NAME --nodes NODE restarts it there");
+		return;
+	}
 	s->pending++; /* until the plan is made, and its outcome acted on */
 	r = is_busy(s) ? -EBUSY : source_plan(svc, p, planned, s);
 	if (r)

@@ -22,7 +22,6 @@
 #include "common/net/uplink.h"
 #include "common/net/netns.h"
 
-#define JOB_SIDE "eth0"
 #define NODE_SIDE_PREFIX "cfs" /* the job's MAC address follows */
 
 /* The node knows the job's namespace by this id plus the index of its own link to the job. */
@@ -483,6 +482,15 @@ int job_link_announce(const struct job_link *l)
 void job_link_leave(const struct job_link *l)
 {
 	change_routes(l, rtnl_route_delete);
+}
+
+bool job_link_is_up(const struct job_link *l)
+{
+	_cleanup_rtnl_ struct rtnl *job = NULL;
+	struct rtnl_link link;
+
+	return !rtnl_new(l->ns, &job) && !rtnl_link_by_index(job, l->index, &link) &&
+	       link.flags & IFF_UP;
 }
 
 static void count_undelivered(void *ctx, const struct nlmsghdr *h)

@@ -9,6 +9,7 @@
 
 #include "common/net/rtnl.h"
 
+#define JOB_SIDE "eth0"
 #define JOB_IPS_MAX 2 /* one of each family */
 
 struct job_ips {
@@ -55,6 +56,7 @@ int job_link_unmute(struct job_link *link);
 int job_link_announce(const struct job_link *link);
 /* The job has moved: the node reaches it over the LAN. */
 void job_link_leave(const struct job_link *link);
+bool job_link_is_up(const struct job_link *link);
 /* How many connections that the job has closed have data that is not acknowledged; or -errno. */
 int job_link_undelivered(const struct job_link *link);
 

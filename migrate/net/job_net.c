@@ -13,6 +13,8 @@
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/log.h"
+#include "common/net/netns.h"
+#include "migrate/net/job_link.h"
 
 #define RESOLV_CONF "/etc/resolv.conf"
 
@@ -86,4 +88,13 @@ int job_net_enter(int ns, unsigned flags)
 		log_warn("job", "a job with an address cannot use the name servers of " RESOLV_CONF
 				", which are all on loopback addresses: add another server");
 	return 0;
+}
+
+void job_net_disconnect(void)
+{
+	_cleanup_rtnl_ struct rtnl *rtnl = NULL;
+	struct rtnl_link link;
+
+	if (!rtnl_new(NETNS_HERE, &rtnl) && !rtnl_link_by_name(rtnl, JOB_SIDE, &link))
+		rtnl_link_set_up(rtnl, link.index, false);
 }

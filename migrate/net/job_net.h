@@ -11,5 +11,7 @@ enum {
 
 /* 0 or -errno. */
 int job_net_enter(int ns, unsigned flags);
+/* Takes the link of the job's own address down. */
+void job_net_disconnect(void);
 
 #endif

@@ -113,7 +113,7 @@ static void executed(void *ctx, int status, const struct job_packet *rep, int fd
 		fail_at_path(s, status, rep);
 	else if (status || !g)
 		fail_to_start(s, status ?: -ECHILD);
-	else if (s->p.is_hidden)
+	else if (s->p.checked)
 		finish(s, 0, "", 0);
 	else
 		run(s, g, (pid_t)rep->args.exec.pid);
@@ -182,7 +182,8 @@ void start_job(struct service *svc, const struct start_params *params)
 		return;
 	}
 	*s = (struct start){ svc, *params };
-	r = guest_spawn(svc, params->id, svc->conf.node_id, 0, caller.pid, &g);
+	r = params->checked ? guest_spawn_check(params->checked, params->id, &g) :
+			      guest_spawn(svc, params->id, svc->conf.node_id, 0, caller.pid, &g);
 	if (r) {
 		fail_to_start(s, r);
 		return;
@@ -193,7 +194,7 @@ void start_job(struct service *svc, const struct start_params *params)
 		return;
 	}
 	g->starting_since = uv_now(svc->loop);
-	if (!params->is_hidden)
+	if (!params->checked)
 		job_events_starting(g, &params->request);
 	params->spawned(params->ctx, g);
 	if (params->address.addresses)

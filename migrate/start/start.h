@@ -10,7 +10,9 @@ struct start_params {
 	const char *id;
 	struct msg_job_start_req request;
 	struct address_wish address; /* `addresses` NULL: the job gets none */
-	bool is_hidden; /* it is not recorded, has no events, and cannot move */
+	/* Not NULL: it is a check of that job. It is not recorded, has no events, and cannot move.
+	 */
+	const struct guest *checked;
 	/* The job is still empty. */
 	void (*spawned)(void *ctx, struct guest *g);
 	/* May be NULL. Completes REQUEST when the job has its addresses. 0 or -errno. */

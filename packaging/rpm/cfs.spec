@@ -30,6 +30,7 @@ BuildRequires:  pkgconfig(libuv) pkgconfig(libzstd) pkgconfig(openssl) pkgconfig
 BuildRequires:  pkgconfig(libmicrohttpd) pkgconfig(libmnl) pkgconfig(libnftables)
 BuildRequires:  pkgconfig(expat) pkgconfig(libcurl) pkgconfig(libnl-genl-3.0) pkgconfig(ncursesw)
 Requires:       fuse3 procps-ng util-linux
+Recommends:     crun podman skopeo slirp4netns tzdata
 Provides:       bundled(criu)
 
 %description

@@ -62,7 +62,7 @@ migrate: cluster wire common
 	migrate/client
 	migrate
 	migrate/transfers
-	migrate/declared/daemon
+	migrate/declared/daemon migrate/declared/runner
 	migrate/declared migrate/start
 	migrate/pair migrate/vm
 	migrate/balance

@@ -53,6 +53,25 @@ stops "$node" || fail "it still runs on $node"
 on "$node" pkill -CONT -x 'cfsd|cfs-migrated'
 eventually 20 "$node is back" is_up "$node"
 
+step "the same if cfs-job is stopped too; the job gets its address and its lock elsewhere"
+on "$asked" cfs ip add 10.99.0.200 >/dev/null
+node=$(field only node)
+on "$node" sh -c 'flock /cluster/w/lock sleep 1' &
+on "$asked" flock /cluster/w/lock sleep 1
+wait
+job add owner --wait --ip auto --nodes "$node" -- flock -n lock sleep 2002
+job set owner --nodes '' >/dev/null
+on "$asked" sh -c '! flock -n /cluster/w/lock true' || fail "the job lacks its lock"
+on "$node" pkill -STOP -x 'cfsd|cfs-migrated|cfs-lease|cfs-job|mount.fuse.cfs'
+moves_from "$node"
+stops "$node" || fail "it still runs on $node"
+await owner node "node[!${node#node}]" 20
+eventually 20 "it has its lock" on "$(field owner node)" pgrep -fx 'sleep 2002' >/dev/null
+must_be "its restarts" "$(field owner restarts)" 1
+on "$node" pkill -CONT -x 'cfsd|cfs-migrated|mount.fuse.cfs'
+eventually 20 "$node is back" is_up "$node"
+job remove owner
+
 step "a job ends with its cfs-lease, and starts again"
 restarts=$(field only restarts)
 on "$(field only node)" pkill -KILL -x cfs-lease

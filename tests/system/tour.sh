@@ -5,6 +5,7 @@
 # is verified; the exit status is 0 only if every one was.  ./try tour builds and then runs this.
 # With --short the steps are the same, but the source tree is small and bc computes fewer digits.
 . "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/containers.sh"
 . "$CFS_SRCDIR/tests/lib/vm-counter.sh"
 
 export CFS_LAB=${CFS_TOUR_LAB:-tour}
@@ -459,6 +460,27 @@ step_job()
 	eventually 90 "$first is in sync again" copies_in_sync node1 3
 }
 
+container_serves() { [[ $(on node1 curl -fsm 2 http://10.99.0.220:8080/page) ]]; }
+
+step_container()
+{
+	local first
+	has_podman || { skip_scene "the container" "needs podman, crun and busybox-static"; return; }
+	prepare_for_podman node2 node3
+	web_image 1 | on node1 tee /cluster/web.tar >/dev/null
+	on node1 cfs ip add 10.99.0.220 >/dev/null
+	on node1 cfs job add web --wait=2min --nodes node2,node3 --image /cluster/web.tar --volume /cluster/web:/data \
+		--ip 10.99.0.220 2>"$work/container" || fail "cfs job add --image: $(cat "$work/container")"
+	first=$(job_node)
+	eventually 10 "the container answers" container_serves
+	lab crash "$first"
+	timed "the container's restart" eventually 60 "the container answers again" container_serves
+	tell "Declared a container. Its node crashed, and $(seconds "$TIMED_MS") later it answered at the same address."
+	on node1 cfs job remove web || fail "cfs job remove"
+	lab start "$first"
+	eventually 90 "$first is in sync again" copies_in_sync node1 3
+}
+
 step_drain()
 {
 	in_background node1 "cfs run --node node3 sh -c 'echo started; until test -e drained; do sleep 1; done; hostname'"
@@ -506,6 +528,7 @@ main()
 	step_failover
 	step_pair
 	step_job
+	step_container
 	step_drain
 	lab down
 	tell "All of it is verified, and nothing is left behind."

@@ -10,8 +10,9 @@
 #include "common/escape.h"
 #include "common/input.h"
 #include "migrate/net/guest/guest_net.h"
-#include "migrate/declared/daemon/keeper.h"
 #include "migrate/start/start.h"
+
+enum { QUIT_MS = 1000 };
 
 struct check {
 	struct service *svc;
@@ -48,12 +49,10 @@ static void timer_closed(uv_handle_t *timer)
 	free(c);
 }
 
-static void kill_check(const struct check *c)
+/* SIGKILL would leave the check's processes to the job. */
+static void end_check(const struct check *c)
 {
-	struct guest *g = guest_by_id(c->svc, c->id);
-
-	if (g)
-		guest_kill(g);
+	guest_ask(guest_by_id(c->svc, c->id), JOB_QUIT, NULL, -1, NULL, NULL);
 }
 
 /* CAUSE is NULL if it has passed. */
@@ -67,7 +66,7 @@ static void finish(struct check *c, const char *cause)
 	else if (cause)
 		format_line(c->failure, sizeof(c->failure), "%s%s%.*s", cause,
 			    text_len(said) ? ": " : "", (int)text_len(said), said.p);
-	kill_check(c);
+	end_check(c);
 	uv_close((uv_handle_t *)&c->timer, timer_closed);
 }
 
@@ -110,14 +109,8 @@ static void started(void *ctx, int error, const char *text, uint32_t cpid)
 static void spawned(void *ctx, struct guest *g)
 {
 	const struct check *c = ctx;
-	const struct node_lease *lease = &g->svc->declared->lease;
 
 	g->starting_since = 0; /* The check has a time limit of its own. */
-	/* A check may write to the job's files, so it must not overlap the next run either. */
-	if (lease->epoch)
-		guest_ask(g, JOB_NODE_LEASE, NULL, lease->pidfd, NULL, NULL);
-	else
-		guest_kill(g);
 	if (c->net >= 0)
 		guest_ask(g, JOB_NETWORK, NULL, c->net, NULL, NULL);
 }
@@ -125,9 +118,13 @@ static void spawned(void *ctx, struct guest *g)
 static void time_is_up(uv_timer_t *timer)
 {
 	struct check *c = timer->data;
+	struct guest *g = guest_by_id(c->svc, c->id);
 
+	if (c->is_overdue && g)
+		guest_kill(g);
+	else
+		end_check(c);
 	c->is_overdue = true;
-	kill_check(c);
 }
 
 int check_run(const struct guest *g, const struct command_source *from, check_done done, void *ctx)
@@ -145,13 +142,13 @@ int check_run(const struct guest *g, const struct command_source *from, check_do
 		return r;
 	}
 	snprintf(c->id, sizeof(c->id), "check-%016" PRIx64, service_random());
-	/* After a move, a job without an address has its ports in a namespace of its own. */
-	c->net = guest_has_address(g) ? -1 : guest_net_open(g);
+	/* A virtual machine's address cannot be reached from its QEMU's namespace. */
+	c->net = g->is_vm && guest_has_address(g) ? -1 : guest_net_open(g);
 	c->timeout_s = (unsigned)unit_number(from->unit, UNIT_CHECK_TIMEOUT, UNIT_CHECK_TIMEOUT_S);
 	uv_timer_init(g->svc->loop, &c->timer);
 	c->timer.data = c;
-	uv_timer_start(&c->timer, time_is_up, c->timeout_s * UINT64_C(1000), 0);
-	start_job(g->svc, &(struct start_params){ c->id, c->command.start, .is_hidden = true,
+	uv_timer_start(&c->timer, time_is_up, c->timeout_s * UINT64_C(1000), QUIT_MS);
+	start_job(g->svc, &(struct start_params){ c->id, c->command.start, .checked = g,
 						  .spawned = spawned, .done = started, .ctx = c });
 	return 0;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * One health check. It runs as a hidden job, so the limits of the job's owner hold for it, and all
- * its processes end with it.
+ * One health check. It runs as a hidden job within the namespaces of the job that it checks. So
+ * the limits of the job's owner hold for it, and it cannot outlive the run.
  */
 #ifndef CFS_MIGRATE_DECLARED_DAEMON_CHECK_H
 #define CFS_MIGRATE_DECLARED_DAEMON_CHECK_H

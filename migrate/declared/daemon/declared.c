@@ -8,6 +8,7 @@
 #include "common/boot.h"
 #include "common/cleanup.h"
 #include "migrate/declared/daemon/keeper.h"
+#include "migrate/declared/node_list.h"
 #include "migrate/move/source_state.h"
 #include "migrate/move/target_state.h"
 #include "migrate/pair/standby.h"
@@ -209,6 +210,34 @@ void declared_wake(struct service *svc)
 		keeper_wake_agent(svc->declared);
 }
 
+static void renewed(void *ctx, int status, const void *rep)
+{
+	(void)status, (void)rep;
+	((struct declared *)ctx)->is_renewing = false;
+}
+
+/* A node that is new or renamed corrects the definitions that name it. */
+static void renew_node_lists(struct declared *all)
+{
+	const struct config *c = all->svc->config;
+	const struct config_node *self = config_node_by_id(c, all->agent.node);
+	struct wire_writer changes = { 0 };
+
+	if (!self || all->is_renewing || !strcmp(self->name, all->settled_name))
+		return;
+	for (size_t i = 0; i < c->nr_jobs && changes.len < CONFIG_JOBS_COMMAND_MAX / 2; i++)
+		node_list_put_change(c, &c->jobs[i], &changes);
+	if (changes.len)
+		all->is_renewing =
+			!service_order(all->svc, CMD_jobs_change,
+				       &(struct cmd_jobs_change){ service_random(),
+								  wire_blob_of(&changes) },
+				       renewed, all);
+	else
+		snprintf(all->settled_name, sizeof(all->settled_name), "%s", self->name);
+	wire_writer_release(&changes);
+}
+
 void declared_tick(struct service *svc)
 {
 	struct declared *all = svc->declared;
@@ -217,6 +246,8 @@ void declared_tick(struct service *svc)
 	if (!all->step || !svc->config->last_job_id)
 		return;
 	follow_standbys(all);
+	renew_node_lists(all);
+	stores_tick(&all->stores);
 	DL_FOREACH(all->stays, stay) {
 		struct keeper *k = keeper_of(stay);
 
@@ -260,7 +291,7 @@ void declared_start(struct service *svc)
 
 	if (!all)
 		abort();
-	all->svc = all->lease.svc = svc;
+	all->svc = all->lease.svc = all->stores.svc = svc;
 	all->agent.node = svc->conf.node_id;
 	uv_timer_init(svc->loop, &all->timer);
 	all->timer.data = all;

@@ -11,6 +11,7 @@
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/log.h"
+#include "common/text_file.h"
 #include "migrate/declared/daemon/check.h"
 #include "migrate/deputy/order.h"
 #include "migrate/deputy/restart.h"
@@ -139,9 +140,14 @@ static void signal_answered(void *ctx, int status, const struct job_packet *rep,
 /* The first process of a server ends the others in good order. A stopped one must continue. */
 static void send_stop_signal(struct keeper *k)
 {
-	const int64_t whom = k->exit_ms ? JOB_TO_ALL : JOB_TO_GROUP;
-	const int64_t signo = (int64_t)unit_number(&k->unit, UNIT_KILL_SIGNAL, SIGTERM);
+	const bool is_mixed = unit_number(&k->unit, UNIT_KILL_MODE, 0);
+	const int64_t whom = k->exit_ms ? JOB_TO_ALL : is_mixed ? JOB_TO_ROOT : JOB_TO_GROUP;
+	int64_t signo = (int64_t)unit_number(&k->unit, UNIT_KILL_SIGNAL, SIGTERM);
 
+	if (k->exit_ms && is_mixed)
+		signo = SIGKILL;
+	else if (unit_keeps_runner(&k->unit))
+		signo = SIGTERM;
 	k->signal_at_ms = 0;
 	/* A signal would cut the guest's power. */
 	if (k->guest->vm && !k->exit_ms && !unit_number(&k->unit, UNIT_KILL_SIGNAL, 0)) {
@@ -157,8 +163,7 @@ static void send_stop_signal(struct keeper *k)
 
 void keeper_stop(struct keeper *k, enum copy_state state, const char *fmt, ...)
 {
-	const uint64_t timeout_ms = 1000 *
-				    unit_number(&k->unit, UNIT_STOP_TIMEOUT, UNIT_STOP_TIMEOUT_S);
+	const uint64_t timeout_ms = 1000 * unit_stop_seconds(&k->unit);
 	char reason[REASON_MAX];
 	va_list ap;
 
@@ -297,14 +302,14 @@ static bool is_paused(const struct keeper *k)
 
 static void judge_failure(struct keeper *k, const char *failure)
 {
-	const uint64_t limit_s = unit_number(&k->unit, UNIT_START_TIMEOUT, UNIT_START_TIMEOUT_S);
+	const uint64_t limit_s = unit_start_seconds(&k->unit);
 
 	/* A restart would not help, and the job is not to blame. */
 	if (is_paused(k) || copy_unserved_fs(k->all->svc->config) || machine_is_stopping())
 		return;
 	if (!k->stay.is_ready && now_of(k) - k->running_ms >= 1000 * limit_s)
-		keeper_stop(k, COPY_FAILED, "it was not ready within %u s: its check %s",
-			    (unsigned)limit_s, failure);
+		keeper_stop(k, COPY_FAILED, "it was not ready within %u s: its %s %s",
+			    (unsigned)limit_s, k->has_started ? "check" : "command", failure);
 	else if (k->stay.is_ready &&
 		 ++k->nr_failed_checks >=
 			 unit_number(&k->unit, UNIT_CHECK_FAILURES, UNIT_CHECK_FAILURES_MAX))
@@ -320,7 +325,9 @@ static void schedule_check(struct keeper *k)
 
 	if (k->stay.end.state || k->is_checking || k->check_at_ms)
 		return;
-	k->check_at_ms = now_of(k) + (k->stay.is_ready ? 1000 * interval_s : FIRST_CHECKS_MS);
+	k->check_at_ms = now_of(k) + (!k->has_started  ? SOON_MS :
+				      k->stay.is_ready ? 1000 * interval_s :
+							 FIRST_CHECKS_MS);
 	arm(k);
 }
 
@@ -329,7 +336,8 @@ static void checked(void *ctx, const char *failure)
 	struct keeper *k = ctx;
 
 	k->is_checking = false;
-	if (k->guest && !k->guest->went_to && unit_text(&k->unit, UNIT_CHECK)) {
+	if (k->guest && !k->guest->went_to && !k->stay.end.state && !k->is_killed &&
+	    unit_text(&k->unit, UNIT_CHECK)) {
 		if (failure)
 			judge_failure(k, failure);
 		k->nr_failed_checks *= failure != NULL;
@@ -350,6 +358,24 @@ static const char *addresses_for_job(const struct keeper *k, const char *own)
 	return *own || !home ? own : home->host;
 }
 
+static void await_command(struct keeper *k)
+{
+	const pid_t first = guest_first_process(k->guest);
+	char name[32] = "";
+
+	k->check_at_ms = 0;
+	if (!first)
+		return;
+	text_file_read(PROC_PATH("%d/comm", first), name, sizeof(name));
+	k->has_started = *name && strcmp(name, COMMAND_RUNNER "\n") != 0;
+	if (k->has_started) {
+		keeper_wake_agent(k->all);
+		return;
+	}
+	judge_failure(k, "has not started, or has not said that it is ready");
+	schedule_check(k);
+}
+
 static void check(struct keeper *k)
 {
 	const struct command_source from = { keeper_job(k),
@@ -357,7 +383,8 @@ static void check(struct keeper *k)
 					     k->stay.id.index,
 					     addresses_for_job(k, k->stay.addresses),
 					     true,
-					     &k->account };
+					     &k->account,
+					     k->all->svc->conf.programs };
 
 	k->check_at_ms = 0;
 	if (!from.job || !unit_text(&k->unit, UNIT_CHECK) || k->guest->went_to ||
@@ -382,7 +409,7 @@ static void tick(uv_timer_t *timer)
 	if (k->signal_at_ms && now_ms >= k->signal_at_ms)
 		send_stop_signal(k);
 	if (k->check_at_ms && now_ms >= k->check_at_ms)
-		check(k);
+		(k->has_started ? check : await_command)(k);
 	arm(k);
 }
 
@@ -452,12 +479,16 @@ static void refresh_running(struct keeper *k, const struct config_job *job)
 	}
 	if (!load_unit(k, job, &(struct unit_error){ 0 }))
 		return;
-	k->stay.is_ready |= (!unit_text(&k->unit, UNIT_CHECK) && !unit_is_oneshot(&k->unit)) ||
-			    (copy && copy->run == k->stay.id.run && copy->state == COPY_READY);
+	k->guest->is_container = unit_is_container(&k->unit);
+	k->stay.is_ready |= copy && copy->run == k->stay.id.run && copy->state == COPY_READY;
+	k->has_started |= k->stay.is_ready || !unit_has_runner(&k->unit);
+	k->stay.is_ready |= k->has_started && !unit_text(&k->unit, UNIT_CHECK) &&
+			    !unit_is_oneshot(&k->unit);
 	if (!unit_text(&k->unit, UNIT_CHECK))
 		k->nr_failed_checks = 0;
 	k->stay.is_failing = k->nr_failed_checks > 0;
-	if (unit_text(&k->unit, UNIT_CHECK) && load_account(k, job))
+	if (k->has_started ? unit_text(&k->unit, UNIT_CHECK) && load_account(k, job) :
+			     !unit_is_oneshot(&k->unit))
 		schedule_check(k);
 	apply_pairing(k);
 }
@@ -510,8 +541,10 @@ static void spawned(void *ctx, struct guest *g)
 
 static int build_command(struct keeper *k, const char *addresses)
 {
-	const struct command_source from = { keeper_job(k), &k->unit, k->stay.id.index,
-					     addresses,	    false,    &k->account };
+	const struct command_source from = {
+		keeper_job(k), &k->unit,    k->stay.id.index,	       addresses,
+		false,	       &k->account, k->all->svc->conf.programs
+	};
 
 	return from.job ? command_build(k->command, &from) : -ESRCH;
 }
@@ -551,10 +584,13 @@ static void spawn(struct keeper *k, const struct config_job *job)
 {
 	const char *earlier = job->copies[k->stay.id.index].addresses;
 	const char *addresses = *earlier ? earlier : job->def->addresses;
-	const int r = build_command(k, "");
+	char problem[REASON_MAX] = "";
+	int r = build_command(k, "");
 
+	if (!r && unit_is_container(&k->unit))
+		r = stores_prepare(&k->all->stores, job, k->stay.id.index, problem);
 	if (r) {
-		started(k, r, strerror(-r), 0);
+		started(k, r, *problem ? problem : strerror(-r), 0);
 		return;
 	}
 	start_job(k->all->svc, &(struct start_params){ copy_id_format(k->stay.id, k->id),

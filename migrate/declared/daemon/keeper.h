@@ -11,6 +11,7 @@
 #include "migrate/declared/command.h"
 #include "migrate/declared/daemon/node_lease.h"
 #include "migrate/declared/daemon/output.h"
+#include "migrate/declared/daemon/stores.h"
 
 /* All that this node has of declared jobs. */
 struct declared {
@@ -23,6 +24,9 @@ struct declared {
 	uv_timer_t timer;
 	uv_timer_cb step; /* NULL until the jobs of an earlier cfs-migrated are known */
 	unsigned nr_moving; /* by keeper_move() */
+	struct stores stores;
+	char settled_name[CONFIG_NAME_MAX]; /* of this node, for which all node lists are right */
+	bool is_renewing; /* a change of node lists is under way */
 };
 
 struct keeper {
@@ -35,6 +39,7 @@ struct keeper {
 	bool is_admitted;
 	struct target *target; /* the move whose stage it holds; NULL: none */
 	bool is_killed;
+	bool has_started; /* its command; cfs-unit may have steps to run first */
 	bool is_daemon; /* its first process has exited with 0, and has left others */
 	struct unit unit;
 	struct account account;

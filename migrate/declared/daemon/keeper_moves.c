@@ -66,6 +66,8 @@ void keeper_move(struct keeper *k)
 	first = k->exit_ms ? 0 : guest_first_process(g);
 	if (!k->stay.target) {
 		stop_to_leave(k, "no other node can take it");
+	} else if (unit_is_container(&k->unit)) {
+		stop_to_leave(k, "it is a container");
 	} else if (!first) {
 		stop_to_leave(k, "its first process has ended");
 	} else if (def->count > 1 && !*def->addresses && starts_again(k)) {

@@ -80,6 +80,7 @@ static void append(struct output *o, const void *bytes, size_t len, bool is_note
 
 	if (p) {
 		*p = (struct piece){ o, o->conf.writer, o->conf.log, is_note, .len = len };
+		p->log.level = o->conf.svc->config->level;
 		memcpy(p->bytes, bytes, len);
 		o->is_within_line = p->bytes[len - 1] != '\n';
 	}

@@ -150,7 +150,8 @@ static bool still_delivers(struct guest_address *a)
 {
 	uint64_t now = uv_now(a->svc->loop);
 
-	if (a->state != ADDRESS_ACTIVE || a->link->is_muted || job_link_undelivered(a->link) <= 0)
+	if (a->state != ADDRESS_ACTIVE || a->link->is_muted || !job_link_is_up(a->link) ||
+	    job_link_undelivered(a->link) <= 0)
 		return false;
 	a->deliver_until = a->deliver_until ?: now + DELIVER_MS;
 	return now < a->deliver_until;

@@ -6,6 +6,9 @@
 #include "common/bytes.h"
 #include "common/input.h"
 #include "migrate/declared/command.h"
+#include "migrate/declared/external.h"
+#include "migrate/declared/node_list.h"
+#include "migrate/declared/runner/env_file.h"
 #include "migrate/vm/spec.h"
 
 static struct unit u;
@@ -89,7 +92,15 @@ Test(unit, a_mistake_has_its_line)
 		{ "[Service]\nExecStart=-a", 2, "prefix" },
 		{ "[Service]\nExecStart=a\nExecStart=b", 3, "one command" },
 		{ "[Service]\nProtectHome=yes", 2, "not supported" },
-		{ "[Service]\nType=notify", 2, "not supported" },
+		{ "[Service]\nType=dbus", 2, "not supported" },
+		{ "[Service]\nCapabilityBoundingSet=", 2, "sandbox" },
+		{ "[Service]\nExecStartPre=+/bin/a", 2, "prefix" },
+		{ "[Unit]\nRequiresMountsFor=/cluster /srv", 2, "only for /cluster" },
+		{ "[Container]\nImage=a\nVolume=data:/data", 3, "named volume" },
+		{ "[Container]\nImage=a\nPublishPort=80:65536", 3, "CONTAINER-PORT" },
+		{ "[Container]\nImage=--privileged", 2, "give a name" },
+		{ "[Container]\nCompose=/a\nUser=70", 3, "Compose file" },
+		{ "[Container]\nImage=a\n[Cluster]\nPair=yes", 4, "cannot move" },
 		{ "[Service]\nCount=2", 2, "write Count in [Cluster]" },
 		{ "[Service]\nWorkingDirectory=here", 2, "absolute" },
 		{ "[Service]\nEnvironment=1=2", 2, "NAME=VALUE" },
@@ -128,7 +139,7 @@ static void expect_mistakes(const char *text, const char *lines)
 
 Test(unit, each_mistake_is_reported_and_none_that_follows_from_another)
 {
-	char garbage[2 * 30 + 1] = "";
+	char garbage[2 * 60 + 1] = "";
 
 	expect_mistakes("[Service]\nExecStart=-a\nRestart=\\\n often\n[Clustr]\nCount=2\n"
 			"[Cluster]\nCount=0",
@@ -136,7 +147,10 @@ Test(unit, each_mistake_is_reported_and_none_that_follows_from_another)
 	expect_mistakes("[Cluster]\nEpochMSec=100\nCheckFailures=2\n", "0 3 2 ");
 	for (size_t i = 0; i + 1 < sizeof(garbage); i++)
 		garbage[i] = i % 2 ? '\n' : 'x';
-	expect_mistakes(garbage, "1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 ");
+	expect_mistakes(
+		garbage,
+		"1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 "
+		"27 28 29 30 31 32 33 34 35 36 37 38 39 40 41 42 43 44 45 46 47 48 49 50 51 ");
 	cr_expect(strstr(error.text, "too many"), "%s", error.text);
 }
 
@@ -151,6 +165,65 @@ Test(unit, a_user_can_only_lower_their_limits)
 	cr_assert(get_le64(files) == 50 && get_le64(files + 8) == 100);
 	arguments(0, "");
 	cr_assert_eq(get_le64(files + 8), 500);
+}
+
+static const char *joined(const struct wire_writer *list)
+{
+	static char text[256];
+	char *end = text;
+
+	*end = 0;
+	WORDS_FOREACH(word, list)
+	end = stpcpy(stpcpy(end, word), "|");
+	return text;
+}
+
+Test(unit, usual_lines_need_no_higher_level_than_their_keys)
+{
+	cr_assert(parses("[Unit]\nWants=a.service\nStartLimitBurst=3\n[Service]\nExecStart=a\n"
+			 "PrivateTmp=no\nMemoryMax=infinity\nTimeoutSec=0\nKillMode=control-group"),
+		  "%s", error.text);
+	cr_expect_eq(unit_key_beyond(&u, 9), UNIT_KEYS);
+	cr_expect_gt(unit_stop_seconds(&u), 86400 * 365);
+	cr_assert(parses("[Service]\nExecStart=a\nRestartSec=100ms"));
+	cr_expect_eq(unit_key_beyond(&u, 9), UNIT_RESTART_DELAY);
+	cr_assert(parses("[Service]\nExecStart=a\n[Timer]\nOnCalendar=daily Europe/Rome"));
+	cr_expect_eq(unit_key_beyond(&u, 9), UNIT_CALENDAR);
+	cr_expect_eq(unit_key_beyond(&u, 10), UNIT_KEYS);
+}
+
+Test(unit, a_file_of_variables_is_read_as_systemd_reads_it)
+{
+	struct wire_writer env = { 0 };
+
+	env_file_parse("# A=0\n A = two words \r\nB='x\n\\y' \"\\\"\\$\\z\"\nexport C=1\n;D=1\n"
+		       "E=a\\\nb\\ \nF=it's\nG=\nH=1\nH=\"open",
+		       &env);
+	cr_expect_str_eq(joined(&env), "A=two words|B=x\n\\y\"$\\z|E=ab |F=it's|G=|H=open|");
+	wire_writer_release(&env);
+}
+
+Test(unit, only_commands_that_start_work_elsewhere_are_external)
+{
+	cr_assert(parses("[Service]\nExecStart=/usr/bin/docker compose -f a.yaml up"));
+	cr_expect_str_eq(external_command(&u).verb, "up");
+	cr_assert(parses("[Service]\nExecStart=docker system prune"));
+	cr_expect_null(external_command(&u).program);
+	cr_assert(parses("[Service]\nExecStart=npm run start"));
+	cr_expect_null(external_command(&u).program);
+}
+
+Test(unit, its_nodes_follow_renames_and_replacements)
+{
+	struct config_node nodes[] = { { 1, .name = "b" }, { 2, .name = "a" }, { 5, .name = "c" } };
+	const struct config c = { .nodes = nodes, .nr_nodes = ARRAY_LEN(nodes) };
+	const struct wire_job_definition def = { .nodes = { 4, { 1, 2, 3, 4 } } };
+	struct wire_u32s ids;
+
+	cr_assert(parses("[Service]\nExecStart=a\n[Cluster]\nNodes=a b c d"));
+	cr_assert(node_list_renew(&c, &(struct config_job){ .def = &def }, &u, &ids));
+	cr_expect_str_eq(joined(&u.values[UNIT_NODES]), "b|a|c|d|");
+	cr_expect(ids.n == 4 && ids.v[0] == 1 && ids.v[1] == 2 && ids.v[2] == 5 && ids.v[3] == 4);
 }
 
 Test(unit, a_value_keeps_its_byte_order_mark)

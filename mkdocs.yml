@@ -26,6 +26,11 @@ nav:
       - Balancing: balancing.md
       - Networking: networking.md
       - Declared jobs: jobs.md
+      - Containers: containers.md
+      - A NAS: nas.md
+      - Docker: docker.md
+      - Kubernetes: kubernetes.md
+      - Proxmox VE: proxmox.md
       - Jobs that restart: restarts.md
       - Slurm: slurm.md
       - Process pairs: pairs.md
@@ -76,6 +81,7 @@ nav:
       - TCP and UDP sockets: design/sockets.md
       - Addresses of jobs: design/addresses.md
       - Declared jobs: design/declared-jobs.md
+      - Containers: design/containers.md
       - Restarting jobs: design/restarts.md
       - Jobs that resume: design/resume.md
       - Process pairs: design/pairs.md

@@ -5,7 +5,8 @@
 # work as typed on node1 of three, and print what the page shows.
 # tests/lib/examples.py has the rules.
 # moved-shell.sh runs the example of docs/processes.md that needs a terminal, and snapshot-backups.sh the
-# page on snapshots, which needs restic. first-cluster.sh runs docs/first-cluster.md.
+# page on snapshots, which needs restic. first-cluster.sh runs docs/first-cluster.md, and
+# tests/guests/nas.sh docs/nas.md.
 . "$(dirname "$0")/../lib/functions.sh"
 . "$CFS_SRCDIR/tests/lib/s3.sh"
 requires_lab
@@ -13,7 +14,7 @@ requires_program python3
 requires_program curl
 trap lab_cleanup EXIT
 
-[[ $# -gt 0 ]] || set -- README.md docs/{restarts,draining,batches,use-cases,processes,jobs,disks,spreading,operations}.md
+[[ $# -gt 0 ]] || set -- README.md docs/{restarts,draining,batches,use-cases,processes,jobs,disks,spreading,docker,kubernetes,proxmox,operations}.md
 
 mount_spare_disk() # NODE
 {

@@ -53,8 +53,8 @@ static const char *const remedies[UNIT_TYPES] = {
 	[TYPE_WORD] = "give one word",
 	[TYPE_NAME] =
 		"a name has up to 63 letters, digits, _, . and -, and begins with neither . nor -",
-	[TYPE_CALENDAR] = "give a time such as daily, 03:30, \"Mon..Fri 18:00 Europe/Rome\" or "
-			  "\"30 3 * * *\"",
+	[TYPE_CALENDAR] =
+		"give a time such as daily, \"Mon..Fri 18:00 Europe/Rome\" or \"30 3 * * *\"",
 	[TYPE_LIMIT] = "give a number, infinity, or SOFT:HARD",
 	[TYPE_NUMBER] = "give a number",
 	[TYPE_SIZE] = "give a size with its unit, such as 512M",

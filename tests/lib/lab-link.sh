@@ -14,7 +14,7 @@ link_delay() # NODE MILLISECONDS
 	local node=$1 dir device pid
 	dir=$(node_dir "$node") pid=$(switch_pid)
 	command -v wirefilter vde_switch >/dev/null ||
-		die "a delay needs vde-switch and vde-wirefilter: run install-deps --bench"
+		die "a delay needs vde-switch and vde-wirefilter: run install-deps --bench DIRECTORY"
 	[[ ! -d $dir/vde ]] || die "the link of $node has a delay already"
 	in_switch ip link add "b-$node" up type bridge stp_state 0 forward_delay 0
 	for device in "near-$node" "far-$node"; do in_switch ip tuntap add "$device" mode tap; done

@@ -145,6 +145,17 @@ static void add_job(json_t *list, struct guest *g)
 	}
 }
 
+/* A job's container has a pid namespace of its own. */
+static bool is_of_job(struct service *svc, pid_t pid)
+{
+	const uint64_t own = tree_namespace(getpid(), "pid");
+
+	for (; pid > 1 && tree_namespace(pid, "pid") != own; pid = tree_parent(pid))
+		if (guest_by_pidns(svc, tree_namespace(pid, "pid")))
+			return true;
+	return false;
+}
+
 static int add_ordinary_processes(struct service *svc, json_t *list)
 {
 	DIR *proc = file_open_dir("/proc");
@@ -158,7 +169,7 @@ static int add_ordinary_processes(struct service *svc, json_t *list)
 		const struct location at = { (pid_t)strtol(e->d_name, NULL, 10) };
 
 		if (at.pid <= 1 || !is_workload(at.pid) || proc_status_read(at.pid, &st) ||
-		    guest_by_pidns(svc, tree_namespace(at.pid, "pid")))
+		    is_of_job(svc, at.pid))
 			continue;
 		if (mobility_of(at.pid).balance == MOBILITY_BALANCED)
 			add(svc, list, &at, &st, "balanced");

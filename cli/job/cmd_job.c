@@ -239,6 +239,11 @@ static bool add_or_set(struct view *v, const struct args *a, struct unit *inheri
 	bool is_good;
 
 	*inherited = (struct unit){ 0 };
+	if (job && job->wish == JOB_WISH_REMOVE) {
+		print_error("cfs job: %s is being removed: cancel that with cfs job stop first\n",
+			    JOB_LABEL(job));
+		job = NULL;
+	}
 	is_good = a->action == ADD ? prepare_new(v, a->words[0], &d) :
 				     job && view_unit(v, job, &d.unit) &&
 					     unit_set(&d.unit, UNIT_NAME, job->name,

@@ -2,6 +2,7 @@
 #include "cli/job/declare.h"
 
 #include <errno.h>
+#include <netinet/in.h>
 #include <grp.h>
 #include <pwd.h>
 #include <stdio.h>
@@ -295,6 +296,8 @@ static bool check_image(struct draft *t, enum unit_key key)
 	if (path && (!S_ISREG(st.st_mode) || !st.st_size))
 		return FAIL(t, key, "%.200s is empty or no regular file: give %s", path,
 			    key == UNIT_COMPOSE ? "a Compose file" : "an image file");
+	if (path && key >= UNIT_IMAGE && key <= UNIT_COMPOSE && access(path, R_OK))
+		return FAIL(t, key, "%.200s cannot be read: correct its mode", path);
 	if (path && !is_on_cluster(&st))
 		return FAIL(t, key, "%.200s is not on a CFS filesystem: copy it to /cluster", path);
 	return true;
@@ -341,6 +344,23 @@ static bool check_volume(struct draft *t, const char *volume)
 	return true;
 }
 
+/* A job with an address has a network of its own, with the kernel's default rules. */
+static bool check_port(struct draft *t, const char *port)
+{
+	const char *inner = strrchr(port, ':');
+	const char *colon = memrchr(port, ':', (size_t)(inner - port));
+
+	if (!unit_text(t->unit, UNIT_ADDRESS))
+		return true;
+	if (colon && strncmp(port, "0.0.0.0:", 8) != 0 && strncmp(port, "[::]:", 5) != 0)
+		return FAIL(t, UNIT_PUBLISH, "the port opens at the job's own address: give %.40s",
+			    colon + 1);
+	if (t->def.uid && strtoul(colon ? colon + 1 : port, NULL, 10) < IPPORT_RESERVED)
+		return FAIL(t, UNIT_PUBLISH,
+			    "only root's jobs can open a port below 1024: give a higher one");
+	return true;
+}
+
 static bool check_container(struct draft *t)
 {
 	const struct unit *u = t->unit;
@@ -354,6 +374,9 @@ static bool check_container(struct draft *t)
 			t, key,
 			"root's container would leave firewall rules on the node: add --ip auto, "
 			"or Address=auto in [Cluster]");
+	WORDS_FOREACH(port, &u->values[UNIT_PUBLISH])
+	if (!check_port(t, port))
+		return false;
 	WORDS_FOREACH(volume, &u->values[UNIT_VOLUME])
 	if (!check_volume(t, volume))
 		return false;

@@ -110,6 +110,7 @@ static bool pin(struct unit *u, const char *name, struct unit_error *error)
 				 strerror(-r));
 	for (rest = input_trim(input_of(said)); text_len(rest);)
 		text_line(&rest, &last);
+	said[strlen(said) - (*said && said[strlen(said) - 1] == '\n')] = 0;
 	if (text_len(last) != DIGEST_LEN ||
 	    strncmp(last.p, DIGEST_PREFIX, strlen(DIGEST_PREFIX)) != 0)
 		return unit_fail(u, UNIT_IMAGE, error,

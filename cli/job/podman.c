@@ -37,18 +37,26 @@ void job_podman(const struct view *v, const struct config_job *job, uint32_t cop
 {
 	const uint32_t index = copy ? copy - 1 : 0;
 	char url[2 * CONTAINER_PATH_MAX], mount[PATH_MAX], cwd[PATH_MAX];
-	const char *words[] = { "cfs",	    "run",   "--node",
-				"",	    "--",    "podman",
-				"--remote", "--url", container_url(job, index, url) };
+	char uid[32], gid[32];
+	const char *run[] = { "cfs", "run", "--node", "", "--" };
+	/* The job's user owns the socket, and could point it at another Podman. */
+	const char *as_user[] = { "setpriv", uid, gid, "--clear-groups", "--reset-env" };
+	const char *podman[] = { "podman", "--remote", "--url", container_url(job, index, url) };
 	const char **argv = NULL;
 	size_t nr = 0;
 	int r = 0;
 
 	if (!is_reachable(v, job, copy))
 		return;
-	words[3] = node_name_or(v->config, job->copies[index].node, "");
-	for (size_t i = 0; i < ARRAY_LEN(words); i++)
-		r = r ?: ARRAY_ADD(argv, nr, words[i]);
+	run[3] = node_name_or(v->config, job->copies[index].node, "");
+	snprintf(uid, sizeof(uid), "--reuid=%u", job->def->uid);
+	snprintf(gid, sizeof(gid), "--regid=%u", job->def->gid);
+	for (size_t i = 0; i < ARRAY_LEN(run); i++)
+		r = r ?: ARRAY_ADD(argv, nr, run[i]);
+	for (size_t i = 0; !geteuid() && job->def->uid && i < ARRAY_LEN(as_user); i++)
+		r = r ?: ARRAY_ADD(argv, nr, as_user[i]);
+	for (size_t i = 0; i < ARRAY_LEN(podman); i++)
+		r = r ?: ARRAY_ADD(argv, nr, podman[i]);
 	for (; arguments && *arguments; arguments++)
 		r = r ?: ARRAY_ADD(argv, nr, *arguments);
 	/* The other node may lack a local directory. */

@@ -13,7 +13,7 @@
 #define COMMAND_RUNNER "cfs-unit"
 /* It gets the definition in this variable, which other users cannot read. */
 #define COMMAND_UNIT_VARIABLE "CFS_UNIT"
-#define COMMAND_STORE_VARIABLE "CFS_JOB_STORE"
+#define COMMAND_STORE_VARIABLE "CFS_STORE"
 
 struct command_source {
 	const struct config_job *job;

@@ -8,6 +8,10 @@
 
 #include "common/bytes.h"
 
+#define VOLUME_OPTIONS \
+	"ro rw z Z U idmap exec noexec suid nosuid dev nodev bind rbind private rprivate slave " \
+	"rslave shared rshared"
+
 const char *container_dir(const char *top, const struct config_job *job, uint32_t index,
 			  char ret_path[CONTAINER_PATH_MAX])
 {
@@ -57,8 +61,16 @@ bool container_image_is_good(const char *image)
 bool container_volume_is_good(const char *volume)
 {
 	const char *colon = strchr(volume, ':');
+	char options[256], *next = options;
 
-	return (*volume == '/' || *volume == '.') && colon && colon[1] == '/';
+	if ((*volume != '/' && *volume != '.') || !colon || colon[1] != '/')
+		return false;
+	colon = strchr(colon + 1, ':');
+	snprintf(options, sizeof(options), "%s", colon ? colon + 1 : "rw");
+	while (next)
+		if (!job_names_have(VOLUME_OPTIONS, strsep(&next, ",")))
+			return false;
+	return true;
 }
 
 /* A port or a range of them, up to END. */
@@ -85,6 +97,5 @@ bool container_port_is_good(const char *port)
 
 	if (*end && !job_names_have("/tcp /udp /sctp", end))
 		return false;
-	return is_ports(inner ? inner + 1 : port, end) &&
-	       (!inner || is_ports(outer ? outer + 1 : port, inner));
+	return inner && is_ports(inner + 1, end) && is_ports(outer ? outer + 1 : port, inner);
 }

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/declared/node_list.h"
 
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
 static bool has_id(const struct wire_u32s *ids, uint32_t id)
 {
 	for (uint32_t i = 0; i < ids->n; i++)
@@ -55,4 +58,24 @@ void node_list_put_change(const struct config *c, const struct config_job *job,
 					    .definition = wire_blob_of(&bytes) });
 	wire_writer_release(&text);
 	wire_writer_release(&bytes);
+}
+
+static uint64_t add_name(uint64_t stamp, const struct config *c, uint32_t node)
+{
+	const struct config_node *n = config_node_by_id(c, node);
+
+	return n ? XXH3_64bits_withSeed(n->name, strlen(n->name), stamp) : stamp;
+}
+
+uint64_t node_list_stamp(const struct config *c, uint32_t self)
+{
+	uint64_t stamp = add_name(0, c, self);
+
+	for (size_t i = 0; i < c->nr_nodes && c->nodes[i].id < self; i++)
+		if (c->nodes[i].state == NODE_UP)
+			return stamp;
+	for (const struct config_job *job = c->jobs; job < c->jobs + c->nr_jobs; job++)
+		for (uint32_t i = 0; i < job->def->nodes.n; i++)
+			stamp = add_name(stamp + job->revision, c, job->def->nodes.v[i]);
+	return stamp;
 }

@@ -15,4 +15,10 @@ bool node_list_renew(const struct config *c, const struct config_job *job, struc
 void node_list_put_change(const struct config *c, const struct config_job *job,
 			  struct wire_writer *changes);
 
+/*
+ * Changes when SELF has to look at the lists again: when it is new or renamed. The first node that
+ * is up also follows all others, since they may be down, or miss a name that they had only briefly.
+ */
+uint64_t node_list_stamp(const struct config *c, uint32_t self);
+
 #endif

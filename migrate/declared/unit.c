@@ -39,8 +39,8 @@ static const char *const remedies[UNIT_TYPES] = {
 	[TYPE_STEPS] = "give one command with closed quotes, and no prefix other than -",
 	[TYPE_FILES] = "give an absolute path, after - if the file may be missing",
 	[TYPE_VOLUMES] =
-		"a named volume would stay on one node, so give /cluster/DIRECTORY:/PATH[:OPTIONS]",
-	[TYPE_PORTS] = "give [[ADDRESS:]PORT:]CONTAINER-PORT[/udp]",
+		"give /cluster/DIRECTORY:/PATH[:ro]; a named volume would stay on one node",
+	[TYPE_PORTS] = "give [ADDRESS:]PORT:CONTAINER-PORT[/udp]",
 	[TYPE_IMAGE] = "give a name such as docker.io/library/nginx:1, or an archive's path",
 	[TYPE_KILL_MODE] = "CFS ends all processes of a run, so remove this line",
 	[TYPE_NETWORK] = "give host or none; containers that share a network need a Compose file",

@@ -53,6 +53,8 @@ static const struct {
 	{ "Health*", "write Check=podman exec $CFS_JOB_NAME COMMAND in [Cluster]" },
 	{ "AutoUpdate Pull", "CFS pins the image, and cfs job set --image updates it" },
 	{ "Secret", "put the secret into a file, and name that in EnvironmentFile or Volume" },
+	{ "Mount", "write Volume=/cluster/DIRECTORY:/PATH" },
+	{ "DNS* AddHost Sysctl Ulimit", "give the option of podman run in PodmanArgs" },
 	{ "Pod", "containers that run together need a Compose file" },
 };
 

@@ -68,6 +68,9 @@ step "mistakes are refused"
 must_fail "named volume" job add bad --image web.tar --volume data:/data
 must_fail "does not exist: make it first" job add bad --image web.tar --volume /cluster/none:/data
 must_fail "add --ip auto" job add bad --image web.tar --publish 80:8080
+must_fail "give 80:8080" job add bad --image web.tar --ip auto --publish 127.0.0.1:80:8080
+must_fail "PORT:CONTAINER-PORT" job add bad --image web.tar --ip auto --publish 8080
+must_fail "/PATH[:ro]" job add bad --image web.tar --volume ./site:/data:bogus
 must_fail "cannot move or have a standby" job add bad --image web.tar --pair
 must_fail "copy it to /cluster" job add bad --image /etc/passwd
 must_fail "exited with status 7" job add bad --wait --restart no --image web.tar -- sh -c 'exit 7'
@@ -85,6 +88,14 @@ as_ann cfs job podman own exec own sh -c 'echo >/data/made; chown 70 /data/made'
 must_be "the file's owner" "$(on node1 stat -c %u /cluster/w/site/made)" 500069
 ! on "$(field ann/own node)" setpriv --reuid 1235 --regid 1235 --clear-groups sh -c 'ls /run/cfs-containers/*-1234 ||
 	ls /var/lib/cfs-containers/*-1234' 2>/dev/null || fail "another user can look"
+must_fail "No space left" on "$(field ann/own node)" sh -c 'cd /run/cfs-containers/*-1234; fallocate -l 100M large'
+must_be "what root sees" "$(podman_of ann/own ps --format '{{.Names}}')" own
+job add roots --wait --image web.tar --nodes "$(field ann/own node)"
+on "$(field ann/own node)" sh -c 'cd /run/cfs-containers; ln -sf "$PWD"/*-0/podman.sock "$(echo *-1234)"'
+[[ $(podman_of ann/own ps 2>&1 || true) == *"permission denied"* ]] || fail "root has followed the user's link"
+job remove roots
+[[ $(on node1 cfs drain --dry-run "$(field ann/own node)") != *httpd* ]] || fail "a drain takes the container for no job"
+must_fail "below 1024" as_ann cfs job add low --image web.tar --ip auto --publish 80:8080
 doctor_says "3 of 3 nodes have Podman" || fail "the doctor says: $(on node1 cfs doctor)"
 on node3 sh -c 'echo ann:600000:65536 >/etc/subuid; mount -t tmpfs none /usr/local/bin; mount --bind /dev/null /usr/bin/newuidmap'
 doctor_says "other subordinate ids on node3" && doctor_says "node3 lacks uidmap" || fail "the doctor says: $(on node1 cfs doctor)"
@@ -165,4 +176,23 @@ printf 'version: "3"\nservices:\n  db:\n    image: 10.99.0.1:5000/web:1\n    vol
 must_fail "exited with status 1" job start --wait stack
 log_has stack 'the named volume data would stay on one node' || fail "the log does not say why"
 job remove stack
+
+step "a user's stack runs, and its status is that of its containers"
+stack_of() { printf 'version: "2.4"\nservices:\n  a:\n    image: 10.99.0.1:5000/web:1\n%b\n' "$1" | put compose.yaml; }
+on node1 install -d -m 777 /tmp/local
+stack_of '    volumes: ["./site:/data", "/tmp/local:/local"]\n    ports: ["8095:8080"]\n    stop_signal: SIGUSR1'
+as_ann cfs job add mine --wait --compose compose.yaml --nodes node1
+eventually 20 "the user's stack answers" serves 10.99.0.1:8095
+eventually 10 "it warns" log_has ann/mine 'the volume /tmp/local is local'
+job remove ann/mine
+eventually 5 "no mount is left" on node1 sh -c '! grep -q /run/cfs-containers /proc/mounts'
+stack_of '    command: echo fine'
+job add once --every 1d --compose compose.yaml --ip auto --nodes node1
+job restart --wait once
+stack_of '    command: sh -c "exit 4"'
+must_fail "exited with status 4" job restart --wait once
+stack_of '  b:\n    image: 10.99.0.1:5000/web:1\n    depends_on: {a: {condition: service_healthy}}'
+must_fail "exited with status 1" job restart --wait once
+log_has once 'service_healthy does not work' || fail "the log does not say why"
+job remove once
 must_be "firewall rules on the node" "$(on node1 nft list ruleset | grep -ci netavark || true)" 0

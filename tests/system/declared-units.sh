@@ -33,7 +33,7 @@ put units/steps.service <<-'END'
 	ExecStartPre=/bin/sh -c 'sleep 1; echo pre $$# >>order' sh $OPTIONS
 	ExecStart=/bin/sh -c 'trap "echo signal >>order; exit" INT; echo $$$$ >pid; echo ${WORD} $$NOT >>order; while :; do sleep 0.1; done'
 	ExecStop=/bin/sh -c '[ $$0 = $$(cat pid) ] && echo stop >>order' $MAINPID
-	ExecStopPost=/bin/sh -c 'echo post >>order'
+	ExecStopPost=/bin/sh -c 'echo post $$SERVICE_RESULT >>order'
 	KillSignal=SIGINT
 	RestartSec=2500ms
 	[Cluster]
@@ -48,7 +48,7 @@ must_be "the states" "$(field later state) $(field nightly state)" "finished sch
 must_be "the same files" "$(job apply units | cut -d ' ' -f 2 | xargs)" "unchanged unchanged unchanged"
 on node1 cfs migrate "$(field steps pid)" node3 2>/dev/null
 job stop steps
-must_have order "pre 2 two words stop signal post"
+must_have order "pre 2 two words stop signal post success"
 job remove later nightly
 
 step "RestartSec counts, and a failed step fails the run"
@@ -58,7 +58,7 @@ job start steps
 await steps reason '*exited with status 1*restart follows after 3 s'
 log_has steps 'ExecStartPre=/bin/false has failed' || fail "the log does not name the step"
 job remove steps
-must_be "what has run" "$(on node1 sort -u /cluster/w/order)" post
+must_be "what has run" "$(on node1 sort -u /cluster/w/order)" "post exit-code"
 
 step "a job is ready when it says so, and a daemon stays under its steps"
 job add told --property Type=notify -- sh -c 'until [ -e go ]; do sleep 0.1; done
@@ -70,8 +70,19 @@ job add daemon --wait --property 'ExecStop=sh -c "ps -o comm= ${MAINPID} >stoppe
 job remove told daemon
 must_have stopped sleep
 
+step "root can end a stop that a user has made endless"
+as_ann cfs job add endless --wait --property 'ExecStop=sleep 1000' --property TimeoutStopSec=infinity -- sleep 1000
+! on node1 timeout 1 cfs job remove 1234/endless || fail "it has ended"
+must_fail "is being removed" job set 1234/endless --property TimeoutStopSec=1
+! on node1 timeout 1 cfs job stop 1234/endless || fail "it has ended"
+job set 1234/endless --property TimeoutStopSec=1 >/dev/null
+await 1234/endless state stopped 20
+job remove 1234/endless
+on node1 rm -r /cluster/.jobs/1234
+
 step "a command whose work another daemon does is refused"
 must_fail "--image" job add engine -- /usr/bin/docker run --rm app
+must_fail "--compose" job add engine -- sudo env A=1 docker compose up
 must_fail "cfs job apply" job add engine -- systemctl start nginx
 job add engine --calendar 2100-01-01 --allow-external -- docker run app
 [[ $(on node1 cfs doctor || true) != *"job engine"* ]] || fail "the doctor names a job that was allowed"
@@ -121,9 +132,9 @@ job add pinned --wait --nodes node3 -- sleep 1003
 on node1 cfs node rename node3 third >/dev/null
 must_be "its nodes" "$(job show --file pinned | grep ^Nodes)" Nodes=third
 job set pinned --description renamed >/dev/null
+lab crash node3
 on node1 cfs node rename third node3 >/dev/null
 sleep 2
-lab crash node3
 eventually 10 "node3 is down" is_state node3 DOWN
 on node1 cfs node remove node3 >/dev/null
 await pinned reason 'none of its nodes*'

@@ -216,14 +216,14 @@ static void renewed(void *ctx, int status, const void *rep)
 	((struct declared *)ctx)->is_renewing = false;
 }
 
-/* A node that is new or renamed corrects the definitions that name it. */
+/* Corrects the definitions that name a node which is new or renamed. */
 static void renew_node_lists(struct declared *all)
 {
 	const struct config *c = all->svc->config;
-	const struct config_node *self = config_node_by_id(c, all->agent.node);
+	const uint64_t stamp = node_list_stamp(c, all->agent.node);
 	struct wire_writer changes = { 0 };
 
-	if (!self || all->is_renewing || !strcmp(self->name, all->settled_name))
+	if (all->is_renewing || stamp == all->settled_stamp)
 		return;
 	for (size_t i = 0; i < c->nr_jobs && changes.len < CONFIG_JOBS_COMMAND_MAX / 2; i++)
 		node_list_put_change(c, &c->jobs[i], &changes);
@@ -234,7 +234,7 @@ static void renew_node_lists(struct declared *all)
 								  wire_blob_of(&changes) },
 				       renewed, all);
 	else
-		snprintf(all->settled_name, sizeof(all->settled_name), "%s", self->name);
+		all->settled_stamp = stamp;
 	wire_writer_release(&changes);
 }
 

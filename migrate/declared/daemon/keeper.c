@@ -177,6 +177,7 @@ void keeper_stop(struct keeper *k, enum copy_state state, const char *fmt, ...)
 		keeper_kill(k);
 		return;
 	}
+	k->stop_ms = now_of(k);
 	k->kill_at_ms = now_of(k) +
 			(state == COPY_FAILED ? MIN(timeout_ms, HUNG_STOP_MS) : timeout_ms);
 	send_stop_signal(k);
@@ -479,6 +480,11 @@ static void refresh_running(struct keeper *k, const struct config_job *job)
 	}
 	if (!load_unit(k, job, &(struct unit_error){ 0 }))
 		return;
+	/* Root can end a long stop by setting a shorter timeout. */
+	if (k->kill_at_ms > k->stop_ms + 1000 * unit_stop_seconds(&k->unit)) {
+		k->kill_at_ms = k->stop_ms + 1000 * unit_stop_seconds(&k->unit);
+		arm(k);
+	}
 	k->guest->is_container = unit_is_container(&k->unit);
 	k->stay.is_ready |= copy && copy->run == k->stay.id.run && copy->state == COPY_READY;
 	k->has_started |= k->stay.is_ready || !unit_has_runner(&k->unit);

@@ -25,7 +25,7 @@ struct declared {
 	uv_timer_cb step; /* NULL until the jobs of an earlier cfs-migrated are known */
 	unsigned nr_moving; /* by keeper_move() */
 	struct stores stores;
-	char settled_name[CONFIG_NAME_MAX]; /* of this node, for which all node lists are right */
+	uint64_t settled_stamp; /* node_list_stamp() when no list had to change */
 	bool is_renewing; /* a change of node lists is under way */
 };
 
@@ -55,7 +55,7 @@ struct keeper {
 
 	/* Times are uv_now(); 0: not due. */
 	uv_timer_t timer;
-	uint64_t running_ms, exit_ms, check_at_ms, signal_at_ms, kill_at_ms;
+	uint64_t running_ms, exit_ms, check_at_ms, signal_at_ms, stop_ms, kill_at_ms;
 	bool is_checking;
 	unsigned nr_failed_checks;
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -20,6 +21,7 @@ static int set_aside(const char *top, const char *path)
 {
 	char name[32];
 
+	umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW);
 	snprintf(name, sizeof(name), GARBAGE "%016" PRIx64, service_random());
 	return rename(path, PATH_JOIN(top, name)) && errno != ENOENT ? -errno : 0;
 }
@@ -33,13 +35,25 @@ static int make_empty(const char *top, const struct config_job *job, const char 
 	return 0;
 }
 
+/* A user must not fill the node's /run, and their Podman works only with a directory there. */
+static int limit_size(const struct config_job *job, const char *path)
+{
+	char options[96];
+
+	snprintf(options, sizeof(options), "size=64m,nr_inodes=16k,mode=700,uid=%u,gid=%u",
+		 job->def->uid, job->def->gid);
+	return job->def->uid && mount("tmpfs", path, "tmpfs", MS_NOSUID | MS_NODEV, options) ?
+		       -errno :
+		       0;
+}
+
 int stores_prepare(struct stores *s, const struct config_job *job, uint32_t index,
 		   char ret_problem[REASON_MAX])
 {
 	const char *store = CONTAINER_DIR(CONTAINER_STORES, job, index);
 	/* An empty one tells Podman that all its processes have ended. */
 	const char *path = CONTAINER_DIR(CONTAINER_RUN_DIRS, job, index);
-	int r = make_empty(CONTAINER_RUN_DIRS, job, path);
+	int r = make_empty(CONTAINER_RUN_DIRS, job, path) ?: limit_size(job, path);
 	struct stat st;
 
 	if (!r && lstat(PATH_JOIN(store, CONTAINER_WHOLE), &st)) {

@@ -64,7 +64,10 @@ static void put_limit(struct wire_writer *text, const char *name, int resource)
 		    (int64_t)limit.rlim_max);
 }
 
-/* Without cgroups of their own, the containers stay under the job's limits. */
+/*
+ * Without cgroups of their own, the containers stay under the job's limits. A user's Podman hides
+ * /var/lib while it sets up a network, so the networks cannot be in the store.
+ */
 static bool configure(void)
 {
 	struct wire_writer engine = { 0 }, storage = { 0 };
@@ -80,7 +83,7 @@ static bool configure(void)
 		    "lock_type = \"file\"\ntmp_dir = \"%s/libpod\"\n"
 		    "image_copy_tmp_dir = \"storage\"\nexit_command_delay = 10\n"
 		    "[network]\nnetwork_config_dir = \"%s/networks\"\n",
-		    RUN_DIR, RUN_DIR, STORE);
+		    RUN_DIR, RUN_DIR, RUN_DIR);
 	text_printf(&storage,
 		    "[storage]\ndriver = \"%s\"\ngraphroot = \"%s/storage\"\n"
 		    "rootless_storage_path = \"%s/storage\"\nrunroot = \"%s/containers\"\n",
@@ -303,6 +306,20 @@ static bool prepare_container(struct processes *p, const struct unit *u,
 	PROCESS_WORDS("docker-compose", "--ansi=never", "-f", unit_text(u, UNIT_COMPOSE), "-p", \
 		      own_name(u), __VA_ARGS__)
 
+/* Podman's health checks need systemd's timers, so Compose would wait for ever. */
+static bool awaits_health(struct processes *p, const struct unit *u)
+{
+	static char config[1 << 20];
+
+	if (processes_ask(p, COMPOSE(u, "config"), config, sizeof(config)) ||
+	    !strstr(config, " condition: service_healthy\n"))
+		return false;
+	print_error(
+		"cfs: condition: service_healthy does not work in a job: write service_started, "
+		"and give the waiting service restart: on-failure\n");
+	return true;
+}
+
 static bool prepare_stack(struct processes *p, const struct unit *u, struct wire_writer *argv)
 {
 	char volumes[256];
@@ -318,6 +335,8 @@ static bool prepare_stack(struct processes *p, const struct unit *u, struct wire
 			    (int)strcspn(volumes, "\n"), volumes);
 		return false;
 	}
+	if (awaits_health(p, u))
+		return false;
 	mark_doubtful();
 	if (processes_ask(p, COMPOSE(u, "up", "--detach", "--quiet-pull"), NULL, 0))
 		return false;
@@ -342,6 +361,25 @@ bool podman_prepare(struct processes *p, const struct unit *u, const struct wire
 					  prepare_stack(p, u, argv);
 }
 
+/* cfs job has looked at the volumes of a single container. The number is FUSE's type. */
+static void inspect_stack(struct processes *p)
+{
+	static const char script[] =
+		"podman ps -q | xargs -r podman inspect 2>/dev/null --format "
+		"'{{range .Mounts}}{{if and .RW (eq .Type \"bind\")}}{{println "
+		".Source}}{{end}}{{end}}' | "
+		"while read -r path; do [ ! -d \"$path\" ] || "
+		"[ \"$(stat -fc %t \"$path\")\" = 65735546 ] || printf '%s ' \"$path\"; done";
+	char paths[1024];
+
+	if (!processes_ask(p, PROCESS_WORDS("/bin/sh", "-c", script), paths, sizeof(paths)) &&
+	    *paths)
+		print_error(
+			"cfs: warning: the volume %s is local to each node: to keep its data, use "
+			"a directory in /cluster\n",
+			paths);
+}
+
 void podman_inspect(struct processes *p, const struct unit *u)
 {
 	static const char script[] = "podman ps -q | xargs -r podman inspect 2>/dev/null --format "
@@ -349,6 +387,8 @@ void podman_inspect(struct processes *p, const struct unit *u)
 				     "{{end}}{{end}}' | xargs";
 	char paths[1024];
 
+	if (unit_text(u, UNIT_COMPOSE))
+		inspect_stack(p);
 	if (!processes_ask(p, PROCESS_WORDS("/bin/sh", "-c", script), paths, sizeof(paths)) &&
 	    *paths)
 		print_error(
@@ -372,12 +412,25 @@ void podman_stop(struct processes *p, const struct unit *u)
 		processes_ask(p, COMPOSE(u, "stop", "--timeout", seconds), NULL, 0);
 }
 
-int podman_judge_end(const struct unit *u, int status)
+/* The highest status of its containers. */
+static int judge_stack(struct processes *p)
 {
-	if (unit_text(u, UNIT_COMPOSE)) {
-		print_error("cfs: all containers of the stack have ended\n");
+	static const char script[] =
+		"podman ps -a --format '{{if .Exited}}{{.ExitCode}}{{else}}1{{end}}'"
+		" | sort -n | tail -n 1";
+	char status[16];
+
+	print_error("cfs: all containers of the stack have ended\n");
+	if (processes_ask(p, PROCESS_WORDS("/bin/sh", "-c", script), status, sizeof(status)) ||
+	    !*status)
 		return W_EXITCODE(1, 0);
-	}
+	return W_EXITCODE((int)(strtoul(status, NULL, 10) & 0xff), 0);
+}
+
+int podman_judge_end(struct processes *p, const struct unit *u, int status)
+{
+	if (unit_text(u, UNIT_COMPOSE))
+		return judge_stack(p);
 	if (status == W_EXITCODE(EXIT_OF_PODMAN, 0))
 		mark_doubtful();
 	return status;

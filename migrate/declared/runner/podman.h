@@ -20,6 +20,6 @@ void podman_inspect(struct processes *p, const struct unit *u);
 /* Stops the containers, each with the signal that its image names. */
 void podman_stop(struct processes *p, const struct unit *u);
 /* The command has ended by itself, with this wait status. Returns that of the run. */
-int podman_judge_end(const struct unit *u, int status);
+int podman_judge_end(struct processes *p, const struct unit *u, int status);
 
 #endif

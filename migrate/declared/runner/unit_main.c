@@ -25,6 +25,7 @@ enum { ENV_FILE_MAX = 1 << 20, PODMAN_SLACK_MS = 5000 };
 
 static struct unit unit;
 static struct processes processes;
+static bool has_started; /* the command */
 
 /* ---- variables ---- */
 
@@ -39,9 +40,9 @@ static bool load_variables(const char *setting)
 	if (r == -ENOENT && path != setting)
 		return true;
 	if (r) {
-		print_error("cfs: EnvironmentFile: %s: %s: the job's user must be able to read it "
-			    "on each node\n",
-			    path, strerror(-r));
+		print_error("cfs: EnvironmentFile: %s: %s: %s\n", path, strerror(-r),
+			    r == -EFBIG ? "it may have up to 1 MiB" :
+					  "the job's user must be able to read it on each node");
 		return false;
 	}
 	env_file_parse(text, &env);
@@ -140,7 +141,8 @@ static int run_command(void)
 {
 	bool is_announced = false, is_daemon = false;
 
-	if (!start_command())
+	has_started = start_command();
+	if (!has_started)
 		return FAILED;
 	do {
 		is_daemon |= !processes.command;
@@ -154,7 +156,7 @@ static int run_command(void)
 	if (processes.must_stop)
 		return 0;
 	if (unit_is_container(&unit))
-		return podman_judge_end(&unit, processes.command_status);
+		return podman_judge_end(&processes, &unit, processes.command_status);
 	if (is_daemon)
 		print_error("cfs: its processes in the background have ended\n");
 	return is_daemon ? FAILED : processes.command_status;
@@ -217,6 +219,24 @@ static void stop_command(void)
 		;
 }
 
+/* As systemd does for ExecStopPost. */
+static void export_result(int status)
+{
+	const int end = processes.command_status;
+	char number[12];
+
+	setenv("SERVICE_RESULT",
+	       !status		   ? "success" :
+	       WIFSIGNALED(status) ? "signal" :
+				     "exit-code",
+	       true);
+	if (!has_started)
+		return;
+	snprintf(number, sizeof(number), "%d", WEXITSTATUS(end));
+	setenv("EXIT_CODE", WIFSIGNALED(end) ? "killed" : "exited", true);
+	setenv("EXIT_STATUS", WIFSIGNALED(end) ? sigabbrev_np(WTERMSIG(end)) ?: "" : number, true);
+}
+
 static int exit_as(int status)
 {
 	sigset_t none;
@@ -240,6 +260,7 @@ static int run(void)
 		stop_command();
 	children_kill_all();
 	begin_stage();
+	export_result(status);
 	run_steps(UNIT_STOP_POST);
 	children_kill_all();
 	return exit_as(status);

@@ -75,7 +75,7 @@ bool follower_is_there(struct volume *v, const struct follower *f)
 	const struct config_node *n = config_node_by_id(v->svc->config, f->node);
 	const struct config_fs *fs = config_fs_by_id(v->svc->config, v->fs);
 	const struct file_service_host *h = &v->svc->host;
-	const uint32_t limit_ms = fs && fs->is_data ? TIME_BULK_SILENT_MS : TIME_MEMBER_ANSWER_MS;
+	const uint32_t limit_ms = fs && (fs->is_data || fs->spread == SPREAD_ON) ? TIME_BULK_SILENT_MS : TIME_MEMBER_ANSWER_MS;
 
 	return n && n->state == NODE_UP &&
 	       rpc_conn_silence(f->conn) < MAX(limit_ms, h->allowed_silence_ms ? h->allowed_silence_ms(h->ctx) : 0);

@@ -13,7 +13,13 @@
 #include "common/nsec.h"
 #include "fs/snapshot/schedule.h"
 
-enum { RECALL_AGAIN_MS = 200, RECALL_MAX_MS = 10000, SCHEDULE_AGAIN_MS = 60000 };
+enum {
+	RECALL_AGAIN_MS = 200,
+	RECALL_MAX_MS = 10000,
+	RECALL_SPREAD_MS =
+		30000, /* A mount first stores its objects, and their links may be full. */
+	SCHEDULE_AGAIN_MS = 60000,
+};
 
 const char *creation_failure_text(int status)
 {
@@ -143,7 +149,9 @@ int creation_begin(struct volume *v, const struct snapshot *wanted, const struct
 	s->creation.phase = CREATION_RECALLING;
 	s->creation.wanted = *wanted;
 	s->creation.owner = owner;
-	s->creation.until_ms = volume_patience_ms(v) + RECALL_MAX_MS;
+	s->creation.until_ms = volume_patience_ms(v) + (v->serving->objects.is_spreading ?
+								RECALL_SPREAD_MS :
+								RECALL_MAX_MS);
 	recall(v);
 	return 0;
 }

@@ -187,7 +187,7 @@ static void describe(const struct link *l, const char *name, int err, char *text
 	case ETIME:
 		format_line(
 			text, size,
-			"a mount has not sent its changes for 10 s, so no snapshot was taken: see "
+			"a mount has not sent its changes in time, so no snapshot was taken: see "
 			"cfs status, and try again");
 		break;
 	case EAGAIN:

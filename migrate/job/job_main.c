@@ -440,6 +440,12 @@ static bool lease_has_expired(const struct jobd *j)
 {
 	if (!j->lease_until || boot_time_ms() < j->lease_until || j->state == JOB_AWAY || (j->exited && (!j->status || !j->children)))
 		return false;
+	/* First of all, because the log and the way out can block on a stalled disk. */
+	if (!j->is_check)
+		kill(-1, SIGKILL);
+	/* cfs-migrated may be stopped, and then keeps the link. The next run needs its address. */
+	if (j->lease_until == 1 && j->has_address)
+		job_net_disconnect();
 	log_warn("job", "process %d is killed: its lease has expired, so it may be restarted on another node", j->root);
 	return true;
 }
@@ -594,11 +600,6 @@ int main(int argc, char **argv)
 	if (j->is_check) {
 		children_kill_all();
 		exit(0);
-	}
-	/* cfs-migrated may be stopped, and then keeps the link. The next run needs its address. */
-	if (j->lease_until == 1 && j->has_address) {
-		kill(-1, SIGKILL);
-		job_net_disconnect();
 	}
 	if (!j->children)
 		signals_flush(j);

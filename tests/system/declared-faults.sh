@@ -8,6 +8,7 @@
 . "$CFS_SRCDIR/tests/lib/declared.sh"
 requires_lab
 requires_program python3
+requires_program gdb
 trap lab_cleanup EXIT
 
 is_up() { on "$asked" grep -q "$1.*UP" /cluster/proc/cluster/members; }
@@ -15,6 +16,14 @@ is_drained() { [[ $(field counter node) == node* && $(field counter node) != "$1
 moves_from() { asked=$(other_than "$1"); await only node "node[!${1#node}]" 6; await only state running; }
 runs() { on "$1" pgrep -fx 'sleep 2000' >/dev/null; }
 stops() { ! runs "$1"; }
+# Makes a full pipe the standard error of a process.
+block_stderr() # NODE PID
+{
+	on "$1" sh -c 'mkfifo /run/full; exec 3<>/run/full
+		gdb -q -batch -p "$0" -ex "call (int)dup2((int)open(\"/run/full\", 2), 2)" >/dev/null 2>&1
+		dd if=/dev/zero of=/run/full bs=1 oflag=nonblock 2>/dev/null
+		[ -p "/proc/$0/fd/2" ]' $(($2))
+}
 overlaps() { job logs only | grep -c overlap || true; }
 
 lab up 3 --disk ext4:512M
@@ -71,6 +80,17 @@ must_be "its restarts" "$(field owner restarts)" 1
 on "$node" pkill -CONT -x 'cfsd|cfs-migrated|mount.fuse.cfs'
 eventually 20 "$node is back" is_up "$node"
 job remove owner
+
+step "the same if cfs-job cannot write to the node's log"
+node=$(field only node)
+runner=$(on "$node" ps -o ppid= -p "$(on "$node" pgrep -fx 'sleep 2000')")
+block_stderr "$node" "$runner"
+lab cut "$node"
+moves_from "$node"
+stops "$node" || fail "it still runs on $node"
+on "$node" kill -KILL "$runner"
+lab heal "$node"
+eventually 20 "$node is back" is_up "$node"
 
 step "a job ends with its cfs-lease, and starts again"
 restarts=$(field only restarts)

@@ -24,7 +24,7 @@ uninstall_hooks =
 # config.h comes first in every file without being asked for: it says _GNU_SOURCE.
 # The top of the build tree is searched too, for generated headers ("migrate/rpc.pb-c.h").
 AM_CPPFLAGS = -include config.h -I$(top_srcdir) -I$(top_builddir) \
-	$(UV_CFLAGS) $(OPENSSL_CFLAGS) $(ZSTD_CFLAGS) $(JANSSON_CFLAGS) $(RAFT_CFLAGS) \
+	$(UV_CFLAGS) $(OPENSSL_CFLAGS) $(ZSTD_CFLAGS) $(ISAL_CFLAGS) $(JANSSON_CFLAGS) $(RAFT_CFLAGS) \
 	$(FUSE_CFLAGS) $(PROTOBUF_C_CFLAGS) $(MNL_CFLAGS) $(NFTABLES_CFLAGS) \
 	$(NL_CFLAGS) $(EXPAT_CFLAGS) $(IBVERBS_CFLAGS) $(QUORUM_CFLAGS)
 AM_CFLAGS = -std=gnu11 -pthread $(ARCH_CFLAGS) $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
@@ -45,7 +45,7 @@ cfs_archives = \
 	cluster/libcluster.a \
 	wire/libwire.a \
 	common/libcommon.a
-cfs_libs = $(RAFT_LIBS) $(LEVELDB_LIBS) -lstdc++ $(UV_LIBS) $(OPENSSL_LIBS) $(ZSTD_LIBS) $(JANSSON_LIBS) \
+cfs_libs = $(RAFT_LIBS) $(LEVELDB_LIBS) -lstdc++ $(UV_LIBS) $(OPENSSL_LIBS) $(ZSTD_LIBS) $(ISAL_LIBS) $(JANSSON_LIBS) \
 	$(FUSE_LIBS) $(PROTOBUF_C_LIBS) $(URCU_LIBS) $(MNL_LIBS) $(NFTABLES_LIBS) $(NL_LIBS) $(EXPAT_LIBS) $(IBVERBS_LIBS)
 cfs_ldadd = $(cfs_archives) $(cfs_libs) -lm
 

@@ -58,6 +58,7 @@ AC_COMPILE_IFELSE([AC_LANG_SOURCE([[#include <string>]])], [], [CFS_NEED([a C++ 
 AC_LANG_POP([C++])
 CFS_PKG([OPENSSL], [openssl >= 3.0], [libssl-dev])
 CFS_PKG([ZSTD], [libzstd >= 1.4], [libzstd-dev])
+CFS_PKG([ISAL], [libisal], [libisal-dev])
 CFS_PKG([URCU], [liburcu-bp >= 0.13 liburcu-cds], [liburcu-dev])
 CFS_PKG([JANSSON], [jansson >= 2.13], [libjansson-dev])
 CFS_PKG([MICROHTTPD], [libmicrohttpd >= 0.9.73], [libmicrohttpd-dev])

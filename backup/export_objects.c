@@ -19,6 +19,7 @@
 #include "common/file_tree.h"
 #include "common/text_file.h"
 #include "fs/inode/dentry.h"
+#include "fs/objects/erasure.h"
 #include "fs/ops/content.h"
 
 enum { OPEN_MAX = 64, CACHED_MAX = 16 };
@@ -35,6 +36,7 @@ struct cached_object {
 	struct wire_object object;
 	void *bytes;
 	bool is_found;
+	bool is_shard; /* Its size is that of a shard, and only the decoded object has a hash. */
 };
 
 struct export_objects {
@@ -152,7 +154,7 @@ static bool read_file(const struct fs_view *view, uint64_t ino, struct cached_ob
 
 	return !inode_load(view, ino, &in) && S_ISREG(in.mode) && in.size == to->object.size &&
 	       !content_read(&(struct op_env){ .view = view }, &in, to->bytes, in.size, 0) &&
-	       object_hash(to->bytes, in.size) == to->object.hash;
+	       (to->is_shard || object_hash(to->bytes, in.size) == to->object.hash);
 }
 
 /* Advances *FS to the next filesystem that has objects in the volume. */
@@ -209,7 +211,7 @@ static int read_from(struct export_objects *all, struct volume_replica *rp,
 	if (r < 0)
 		return r;
 	if (read_by_name(store_view(rp->open.store), to) ||
-	    read_nameless(store_view(rp->open.store), to))
+	    (!to->is_shard && read_nameless(store_view(rp->open.store), to)))
 		return 1;
 	return store_meta(rp->open.store)->unreadable ? -EIO : 0;
 }
@@ -234,6 +236,49 @@ static bool read_from_volume(struct export_objects *all, struct cached_object *t
 	return false;
 }
 
+/* Decodes from the shards that are FOUND, without that of the slot SKIPPED. */
+static bool decode(const struct stripe *set, const uint8_t *const *found, unsigned skipped,
+		   struct cached_object *to)
+{
+	const size_t len = erasure_shard_len(set->code, to->object.size);
+	_cleanup_free_ uint8_t *data = malloc(set->k * len);
+	const uint8_t *known[CODE_WIDTH_MAX] = { 0 };
+	uint8_t *wanted[CODE_WIDTH_MAX] = { 0 };
+
+	for (unsigned i = 0; data && i < set->width; i++) {
+		known[i] = i == skipped ? NULL : found[i];
+		wanted[i] = i < set->k ? data + i * len : NULL;
+	}
+	if (!data || erasure_compute(set->code, known, wanted, (uint32_t)len) < 0 ||
+	    object_hash(data, to->object.size) != to->object.hash)
+		return false;
+	memcpy(to->bytes, data, to->object.size);
+	return true;
+}
+
+/* A copy that was taken from a running node may have a wrong shard, so each is left out once. */
+static bool read_from_stripe(struct export_objects *all, struct cached_object *to)
+{
+	const uint8_t *found[CODE_WIDTH_MAX] = { 0 };
+	struct cached_object shard = { to->object, .is_shard = true };
+	_cleanup_free_ uint8_t *shards = NULL;
+	struct stripe set;
+
+	if (!all->config || !config_stripe_load(all->config, to->object.place, &set))
+		return false;
+	shard.object.size = erasure_shard_len(set.code, to->object.size);
+	shards = malloc((size_t)set.width * shard.object.size);
+	for (size_t i = 0; shards && i < set.width; i++) {
+		shard.object.place = set.slots[i] ? set.slots[i]->id : 0;
+		shard.bytes = shards + i * shard.object.size;
+		found[i] = read_from_volume(all, &shard) ? shard.bytes : NULL;
+	}
+	for (unsigned skipped = set.width + 1; skipped--;)
+		if (decode(&set, found, skipped, to))
+			return true;
+	return false;
+}
+
 /* NULL: there is no memory. */
 static const struct cached_object *load(struct export_objects *all, const struct wire_object *o)
 {
@@ -249,6 +294,8 @@ static const struct cached_object *load(struct export_objects *all, const struct
 	slot->object = *o;
 	if (o->place & PLACE_TIER)
 		slot->is_found = export_tiers_read(&all->tiers, all->config, o, slot->bytes);
+	else if (place_is_stripe(o->place))
+		slot->is_found = read_from_stripe(all, slot);
 	else
 		slot->is_found = read_from_volume(all, slot);
 	if (!slot->is_found)
@@ -266,6 +313,30 @@ int export_objects_fetch(void *objects, const struct wire_object_part *part, voi
 	return 0;
 }
 
+static void report_stripe(const struct config *c, uint32_t place)
+{
+	struct stripe set;
+
+	if (!c || !config_stripe_load(c, place, &set)) {
+		print_error(
+			"cfs export: coded objects need the cluster's configuration: export from "
+			"a state directory that is as recent as the replica\n");
+		return;
+	}
+	print_error("cfs export: too few shards of stripe set %" PRIu32 " are here: give --objects "
+		    "copies of the state directories or disks of any %u of",
+		    place & ~PLACE_STRIPE, set.k);
+	for (unsigned i = 0; i < set.width; i++) {
+		const struct config_node *n = set.slots[i] ?
+						      config_node_by_id(c, set.slots[i]->server) :
+						      NULL;
+
+		if (n)
+			print_error(" %s", n->name);
+	}
+	print_error("\n");
+}
+
 void export_objects_report(const struct export_objects *all)
 {
 	for (size_t i = 0; i < all->nr_lacking; i++) {
@@ -276,6 +347,8 @@ void export_objects_report(const struct export_objects *all)
 
 		if (place & PLACE_TIER)
 			export_tiers_report(all->config, place & ~PLACE_TIER);
+		else if (place_is_stripe(place))
+			report_stripe(all->config, place);
 		else
 			print_error("cfs export: objects of data volume %" PRIu32
 				    " are missing or damaged here: "

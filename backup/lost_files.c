@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "cluster/config/config_stripe.h"
 #include "common/array.h"
 #include "common/by_id.h"
 #include "common/bytes.h"
@@ -25,7 +26,8 @@ struct sought_object {
 	struct sought_id id;
 	uint64_t copy;
 	uint32_t place;
-	bool is_stored, is_missing;
+	unsigned nr_needed, nr_stored; /* shards, or the one object */
+	bool is_missing;
 	UT_hash_handle hh;
 };
 
@@ -84,11 +86,13 @@ static int note_object(struct loss_search *ls, const struct view_scan *s)
 		return -ENOMEM;
 	sought->copy = e.object.copy;
 	sought->place = e.object.place;
+	sought->nr_needed = 1;
 	return 0;
 }
 
 /* False: NAME is behind the filesystem's objects. */
-static bool note_stored(struct loss_search *ls, const char *name, uint32_t place)
+static bool note_stored(struct loss_search *ls, const char *name, uint32_t place,
+			unsigned nr_needed)
 {
 	struct sought_object *sought;
 	struct wire_object o;
@@ -97,14 +101,16 @@ static bool note_stored(struct loss_search *ls, const char *name, uint32_t place
 	if (!object_name_parse(name, &fs, &o))
 		return true;
 	sought = fs == ls->lf->fs ? find_object(ls, &o) : NULL;
-	if (sought && sought->copy == o.copy && sought->place == place)
-		sought->is_stored = true;
+	if (sought && sought->copy == o.copy && sought->place == place) {
+		sought->nr_needed = nr_needed;
+		sought->nr_stored++;
+	}
 	return fs == ls->lf->fs;
 }
 
-static int search_volume(struct loss_search *ls, uint32_t place)
+static int search_volume(struct loss_search *ls, uint32_t id, uint32_t place, unsigned nr_needed)
 {
-	const struct fs_view *volume = ls->lf->open_volume(ls->lf->ctx, place);
+	const struct fs_view *volume = ls->lf->open_volume(ls->lf->ctx, id);
 	struct object_name name = object_name(ls->lf->fs, &(struct wire_object){ 0 });
 
 	if (!volume)
@@ -117,7 +123,7 @@ static int search_volume(struct loss_search *ls, uint32_t place)
 		const char *text = meta_key_name(s.at.key, s.at.klen, &len);
 
 		snprintf(name.text, sizeof(name.text), "%.*s", (int)len, text);
-		if (!note_stored(ls, name.text, place))
+		if (!note_stored(ls, name.text, place, nr_needed))
 			break;
 	}
 	return s.err;
@@ -137,11 +143,27 @@ static int search_tier(struct loss_search *ls, uint32_t place)
 		names = wire_blob_of(&page);
 		has_more = false;
 		for (const char *name; !r && (name = object_names_next(&names));) {
-			has_more = note_stored(ls, name, place);
+			has_more = note_stored(ls, name, place, 1);
 			snprintf(after.text, sizeof(after.text), "%s", name);
 		}
 	}
 	wire_writer_release(&page);
+	return r;
+}
+
+static int search_place(struct loss_search *ls, uint32_t place)
+{
+	struct stripe set;
+	int r = 0;
+
+	if (place & PLACE_TIER)
+		return search_tier(ls, place);
+	if (!place_is_stripe(place))
+		return search_volume(ls, place, place, 1);
+	config_stripe_load(ls->lf->config, place, &set);
+	for (unsigned i = 0; !r && i < set.width; i++)
+		if (set.slots[i])
+			r = search_volume(ls, set.slots[i]->id, place, set.k);
 	return r;
 }
 
@@ -154,7 +176,8 @@ static int confirm_missing(struct loss_search *ls, const struct view_scan *s)
 					       find_object(ls, &e.object);
 
 	if (sought)
-		sought->is_missing = !sought->is_stored && sought->copy == e.object.copy;
+		sought->is_missing = sought->nr_stored < sought->nr_needed &&
+				     sought->copy == e.object.copy;
 	return 0;
 }
 
@@ -178,7 +201,7 @@ static int find_missing_objects(struct loss_search *ls)
 	int r = scan(ls, META_OBJECT, note_object);
 
 	for (size_t i = 0; !r && i < ls->nr_places; i++)
-		r = (ls->places[i] & PLACE_TIER ? search_tier : search_volume)(ls, ls->places[i]);
+		r = search_place(ls, ls->places[i]);
 	return r < 0 ? r : scan(ls, META_OBJECT, confirm_missing);
 }
 

@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Finds the files that lack a part, by comparing a filesystem's catalog with the names in its data
- * volumes and tiers. It reads keys in order, so the views may be remote.
+ * volumes, stripe sets and tiers. It reads keys in order, so the views may be remote.
  */
 #ifndef CFS_BACKUP_LOST_FILES_H
 #define CFS_BACKUP_LOST_FILES_H
 
 #include "fs/kv/view.h"
 #include "wire/message.h"
+
+struct config;
 
 struct lost_files {
 	uint32_t fs;
@@ -22,6 +24,7 @@ struct lost_files {
 	/* Gets each snapshot that keeps removed or overwritten data with a lost part. May be NULL.
 	 */
 	void (*found_snapshot)(void *ctx, const char *name);
+	const struct config *config; /* It has the stripe sets. */
 	uint64_t nr_named, nr_nameless; /* the result; the latter are removed or of snapshots */
 };
 

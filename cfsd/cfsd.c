@@ -287,6 +287,7 @@ static void on_config(void *ctx, const struct config *c)
 
 	config_set(&d->config, c);
 	doors_set_config(d->rpc, &d->config);
+	disks_follow(d->disks, c);
 	if (!d->files)
 		return;
 	lanes_config(d->files, c);

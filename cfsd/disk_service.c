@@ -12,30 +12,43 @@
 #include "common/log.h"
 #include "wire/rpc/rpc.h"
 
-enum { LOOK_MS = 1000 };
+enum {
+	LOOK_MS = 1000,
+	TURN_MS = 20, /* Thousands of nodes must not tell their classes at once. */
+};
 
-static void evicted(void *ctx, int status)
+static void ordered(void *ctx, int status)
 {
 	(void)status; /* the next look tries again */
-	((struct disk_service *)ctx)->is_evicting = false;
+	((struct disk_service *)ctx)->is_ordering = false;
+}
+
+static void order(struct disk_service *s, enum config_cmd type, const void *cmd)
+{
+	struct wire_writer w = { 0 };
+
+	if (!config_cmd_encode(&w, type, cmd)) {
+		const struct wire_blob command = wire_blob_of(&w);
+
+		s->is_ordering = true;
+		cluster_order(s->cfsd->cluster, &command, ordered, s);
+	}
+	wire_writer_release(&w);
 }
 
 static void evict(struct disk_service *s, const struct cmd_fs_place *cmd)
 {
 	const struct config *c = s->cfsd->config;
-	struct wire_writer w;
 
-	wire_writer_init(&w);
-	if (!config_cmd_encode(&w, CMD_fs_place, cmd)) {
-		const struct wire_blob command = wire_blob_of(&w);
+	log_info("disk", "%s: no disk of this node has space for the replica, so %s gets it",
+		 config_fs_by_id(c, cmd->fs)->name, config_node_by_id(c, cmd->add)->name);
+	order(s, CMD_fs_place, cmd);
+}
 
-		log_info("disk",
-			 "%s: no disk of this node has space for the replica, so %s gets it",
-			 config_fs_by_id(c, cmd->fs)->name, config_node_by_id(c, cmd->add)->name);
-		s->is_evicting = true;
-		cluster_order(s->cfsd->cluster, &command, evicted, s);
-	}
-	wire_writer_release(&w);
+static bool has_untold_classes(const struct cfsd *d, const struct config_node *self)
+{
+	return self && d->config->level >= CONFIG_STORAGE_LEVEL &&
+	       self->classes != disks_classes(d->disks);
 }
 
 static void cut_off_replicas(struct cfsd *d)
@@ -44,8 +57,8 @@ static void cut_off_replicas(struct cfsd *d)
 		const struct config_fs *fs = &d->config->fs[i];
 		struct lease_position lost;
 
-		if (fs->nr_members < 2 || !config_fs_is_member(fs, d->id.id) ||
-		    !disks_cut_off(d->disks, fs->id, fs->nr_in_sync == 1 && fs->server == d->id.id))
+		if ((fs->nr_members < 2 && !fs->stripe) || !config_fs_is_member(fs, d->id.id) ||
+		    !disks_cut_off(d->disks, fs->id, disk_report_is_last(d->config, fs, d->id.id)))
 			continue;
 		lost = disk_io_lost_position(d->disks, fs);
 		cluster_report_position(d->cluster, &lost);
@@ -64,17 +77,34 @@ static void look(uv_timer_t *timer)
 
 	if (!self)
 		return;
+	if (!s->is_ordering && has_untold_classes(d, self))
+		order(s, CMD_node_set_classes,
+		      &(struct cmd_node_set_classes){ self->id, disks_classes(d->disks) });
+	if (!disks_are_managed(d->disks)) {
+		if (!has_untold_classes(d, self))
+			uv_timer_stop(timer);
+		return;
+	}
 	while (disk_report_event(d->disks, &s->told, self->name, &draft))
 		d->happened(d, &draft.event);
 	cut_off_replicas(d);
-	if (!s->is_evicting && disk_report_eviction(d->disks, d->config, self->id, &cmd))
+	if (!s->is_ordering && disk_report_eviction(d->disks, d->config, self->id, &cmd))
 		evict(s, &cmd);
 }
 
-static void start_looking(struct disk_service *s)
+void disk_service_follow(struct disk_service *s)
 {
-	if (disks_are_managed(s->cfsd->disks))
+	const struct cfsd *d = s->cfsd;
+	const struct config_node *self;
+
+	if (!d || uv_is_active((uv_handle_t *)&s->timer) || uv_is_closing((uv_handle_t *)&s->timer))
+		return;
+	self = d->config ? config_node_by_id(d->config, d->id.id) : NULL;
+	if (disks_are_managed(d->disks))
 		uv_timer_start(&s->timer, look, LOOK_MS, LOOK_MS);
+	else if (has_untold_classes(d, self))
+		uv_timer_start(&s->timer, look, (uint64_t)(self - d->config->nodes) * TURN_MS,
+			       LOOK_MS);
 }
 
 static void answer(struct cfsd *d, struct rpc_req *rq, const char *refusal, const char *dir)
@@ -92,9 +122,14 @@ static void change(uv_work_t *work)
 {
 	struct disk_service *s = work->data;
 
-	s->refusal = s->action == DISK_ADD ?
-			     disk_admin_add(s->cfsd->disks, s->dir) :
-			     disk_admin_remove(s->cfsd->disks, s->action == DISK_GIVE_UP, s->dir);
+	if (s->action == DISK_ADD)
+		s->refusal = disk_admin_add(s->cfsd->disks, s->dir);
+	else if (s->action >= DISK_SET_SSD)
+		s->refusal = disk_admin_set_class(s->cfsd->disks,
+						  s->action == DISK_SET_SSD ? CLASS_SSD : CLASS_HDD,
+						  s->dir);
+	else
+		s->refusal = disk_admin_remove(s->cfsd->disks, s->action == DISK_GIVE_UP, s->dir);
 }
 
 static void changed(uv_work_t *work, int cancelled)
@@ -105,13 +140,15 @@ static void changed(uv_work_t *work, int cancelled)
 	if (!s->rq)
 		return;
 	answer(s->cfsd, TAKE_PTR(s->rq), s->refusal, s->dir);
-	start_looking(s);
+	disk_service_follow(s);
 }
 
 static const char *check(const struct disk_service *s, const struct msg_disk_control_req *m)
 {
 	if (s->cfsd->config->level < DISKS_LEVEL)
 		return "several disks need cluster level 9: run cfs upgrade";
+	if (m->action >= DISK_SET_SSD && s->cfsd->config->level < CONFIG_STORAGE_LEVEL)
+		return "classes need cluster level 10: run cfs upgrade";
 	if (m->dir[0] != '/')
 		return "the path of another node's disk must begin with /";
 	return s->rq ? "another cfs disk command waits for a disk of this node: try again" : NULL;
@@ -124,7 +161,7 @@ static void on_control(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 	const char *refusal;
 
 	(void)conn;
-	if (!s->cfsd->config || m->action > DISK_GIVE_UP) {
+	if (!s->cfsd->config || m->action > DISK_SET_HDD) {
 		rpc_reply(rq, s->cfsd->config ? -EINVAL : -EAGAIN, NULL);
 		return;
 	}
@@ -145,7 +182,7 @@ void disk_service_init(struct disk_service *s, struct cfsd *cfsd)
 	uv_timer_init(&cfsd->loop, &s->timer);
 	s->timer.data = s;
 	rpc_handle(cfsd->rpc, MSG_disk_control, on_control, s);
-	start_looking(s);
+	disk_service_follow(s);
 }
 
 void disk_service_release(struct disk_service *s)

@@ -11,7 +11,7 @@ struct disk_service {
 	struct cfsd *cfsd;
 	uv_timer_t timer;
 	struct disks_told told;
-	bool is_evicting;
+	bool is_ordering;
 
 	/* The change that a worker makes. */
 	uv_work_t work;
@@ -22,6 +22,8 @@ struct disk_service {
 };
 
 void disk_service_init(struct disk_service *s, struct cfsd *cfsd);
+/* The configuration has changed. */
+void disk_service_follow(struct disk_service *s);
 void disk_service_release(struct disk_service *s);
 
 #endif

@@ -436,6 +436,7 @@ static void on_configured(struct cfsd *cfsd)
 	launcher_follow(((struct program *)cfsd)->vips, cfsd->config);
 	reporter_follow(&((struct program *)cfsd)->reporter);
 	tier_service_configured(&((struct program *)cfsd)->tiers);
+	disk_service_follow(&((struct program *)cfsd)->disks);
 }
 
 /* ---- stop ---- */

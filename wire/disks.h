@@ -9,6 +9,13 @@
  * `refusal` of the reply says why nothing was done, or is empty. `disks` is a JSON array of the
  * objects that cfs-disk(1) describes, without the field `node`. Each action may be repeated.
  */
-enum disk_action { DISK_LIST = 0, DISK_ADD = 1, DISK_REMOVE = 2, DISK_GIVE_UP = 3 };
+enum disk_action {
+	DISK_LIST = 0,
+	DISK_ADD = 1,
+	DISK_REMOVE = 2,
+	DISK_GIVE_UP = 3,
+	DISK_SET_SSD = 4, /* These two need level 10. */
+	DISK_SET_HDD = 5,
+};
 
 #endif

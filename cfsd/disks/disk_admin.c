@@ -19,6 +19,7 @@
 #include "common/text_file.h"
 
 #define NO_THREAD "cfsd cannot start a thread for it: raise its limits, and restart it"
+#define NO_DISK "it is not a disk of this node: see cfs disk list"
 #define UNSAVED "the state directory cannot be written: check its disk, and free space on it"
 
 static int start_threads(struct disks *ds)
@@ -142,7 +143,7 @@ static const char *check_empty(const char *dir)
 			continue;
 		if (access(PATH_JOIN(dir, DISK_LABEL_FILE), F_OK) < 0)
 			return "it is not empty: name an empty directory on that disk";
-		if (!strcmp(e->d_name, DISK_PROBE_FILE))
+		if (!strcmp(e->d_name, DISK_PROBE_FILE) || !strcmp(e->d_name, DISK_CLASS_FILE))
 			continue;
 		if (strcmp(e->d_name, "fs") != 0 || rmdir(PATH_JOIN(dir, "fs")) < 0)
 			return "it has replicas from an earlier use: save them with cfs export, or "
@@ -153,11 +154,16 @@ static const char *check_empty(const char *dir)
 
 static const char *enter(struct disks *ds, uint32_t disk, const struct disk_entry *entry)
 {
+	const struct disk_kind kind = disk_class_find(entry->dir);
 	struct statvfs space;
 	int r;
 
 	if (statvfs(entry->dir, &space) < 0)
 		return strerror(errno);
+	/* Another kernel could report another class, and replicas would then move. */
+	r = kind.is_guessed ? 0 : disk_class_store(entry->dir, kind.disk_class);
+	if (r < 0)
+		return strerror(-r);
 	LOCK_SCOPE(&ds->lock);
 
 	if (ds->table.disks[disk].is_retired && !ds->health[disk].watcher)
@@ -166,6 +172,7 @@ static const char *enter(struct disks *ds, uint32_t disk, const struct disk_entr
 	if (disks_set_entry(ds, disk, entry) < 0)
 		return UNSAVED;
 	ds->health[disk].space = space;
+	ds->health[disk].kind = kind;
 	disks_forget_failed_moves(ds);
 	r = atomic_exchange(&ds->is_managed, true) ? disk_watcher_start(ds, disk) :
 						     start_threads(ds);
@@ -244,21 +251,47 @@ const char *disk_admin_add(struct disks *ds, const char *dir)
 	return refusal ?: enter(ds, by_label, &entry);
 }
 
-/* ---- removing ---- */
+/* ---- changing and removing ---- */
+
+/* A dead disk has its name in the table, and no real path. */
+static uint32_t find_named(struct disks *ds, const char *dir)
+{
+	const uint32_t disk = find_by_dir(ds, dir);
+	char path[PATH_MAX];
+
+	return disk == DISK_NONE && realpath(dir, path) ? find_by_dir(ds, path) : disk;
+}
+
+const char *disk_admin_set_class(struct disks *ds, enum disk_class disk_class, char dir[PATH_MAX])
+{
+	const uint32_t disk = find_named(ds, dir);
+	struct disk_entry entry;
+	int r;
+
+	if (disk == DISK_NONE)
+		return NO_DISK;
+	if (!get_working(ds, disk, &entry))
+		return "it has failed: bring it back first";
+	r = disk_label_check(&entry) ?: disk_class_store(entry.dir, disk_class);
+	if (r < 0)
+		return disk_error_text(r);
+	LOCK_SCOPE(&ds->lock);
+
+	ds->health[disk].kind = (struct disk_kind){ disk_class };
+	disks_forget_failed_moves(ds);
+	snprintf(dir, PATH_MAX, "%s", entry.dir);
+	return NULL;
+}
 
 const char *disk_admin_remove(struct disks *ds, bool gives_up, char dir[PATH_MAX])
 {
-	uint32_t disk = find_by_dir(ds, dir);
+	const uint32_t disk = find_named(ds, dir);
 	struct disk_entry entry;
 	bool has_other = false;
-	char path[PATH_MAX];
-
-	if (disk == DISK_NONE && realpath(dir, path))
-		disk = find_by_dir(ds, path);
 	LOCK_SCOPE(&ds->lock);
 
 	if (disk == DISK_NONE || !*ds->table.disks[disk].dir)
-		return "it is not a disk of this node: see cfs disk list";
+		return NO_DISK;
 	if (gives_up && !ds->health[disk].error)
 		return "it has not failed, so its replicas can move: omit --give-up";
 	for (uint32_t i = 0; i < DISKS_MAX; i++)

@@ -23,6 +23,18 @@ static bool fits(const struct disk_space *d, uint64_t bytes)
 	       d->free - bytes > disk_choice_margin(d->size);
 }
 
+bool disk_choice_narrow(struct disk_space disks[DISKS_MAX], enum disk_class disk_class,
+			uint64_t bytes)
+{
+	bool has_space = false;
+
+	for (uint32_t i = 0; disk_class && i < DISKS_MAX; i++)
+		has_space |= disks[i].disk_class == disk_class && fits(&disks[i], bytes);
+	for (uint32_t i = 0; has_space && i < DISKS_MAX; i++)
+		disks[i].takes_replicas &= disks[i].disk_class == disk_class;
+	return has_space;
+}
+
 uint32_t disk_choose(const struct disk_space disks[DISKS_MAX], uint64_t bytes)
 {
 	uint32_t best = DISK_NONE;

@@ -3,6 +3,7 @@
 #ifndef CFS_CFSD_DISK_CHOICE_H
 #define CFS_CFSD_DISK_CHOICE_H
 
+#include "cluster/config/config_storage.h"
 #include "cluster/identity/disk_table.h"
 
 struct disk_space {
@@ -10,10 +11,14 @@ struct disk_space {
 	unsigned nr_replicas;
 	bool takes_replicas;
 	unsigned nr_volumes; /* the replicas of data volumes among them */
+	enum disk_class disk_class;
 };
 
 /* What a move leaves free on a disk of SIZE: more than the stores there keep in reserve. */
 uint64_t disk_choice_margin(uint64_t size);
+/* If a disk of that class has space for BYTES, the other classes take no replicas. Returns that. */
+bool disk_choice_narrow(struct disk_space disks[DISKS_MAX], enum disk_class disk_class,
+			uint64_t bytes);
 /* Of the disks with nearly the most free space, that with the fewest replicas; or DISK_NONE. */
 uint32_t disk_choose(const struct disk_space disks[DISKS_MAX], uint64_t bytes);
 /* Where a replica should go because disk FROM is much fuller; DISK_NONE: it stays. */

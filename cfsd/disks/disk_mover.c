@@ -231,7 +231,10 @@ static uint32_t choose_target(struct disks *ds, const struct disk_space space[DI
 {
 	struct replica_state *s = disks_state(ds, p->fs);
 	const bool is_retired = ds->table.disks[p->disk].is_retired;
+	const enum disk_class wanted = disks_wanted_class(ds, p->fs);
+	const bool has_class = wanted && space[p->disk].disk_class == wanted;
 	struct disk_space allowed[DISKS_MAX];
+	bool must_leave;
 	uint64_t bytes;
 	uint32_t to;
 
@@ -241,12 +244,15 @@ static uint32_t choose_target(struct disks *ds, const struct disk_space space[DI
 	}
 	for (uint32_t i = 0; i < DISKS_MAX; i++) {
 		allowed[i] = space[i];
-		allowed[i].takes_replicas &= !(p->old_disks & DISK_BIT(i));
+		allowed[i].takes_replicas &= !(p->old_disks & DISK_BIT(i)) &&
+					     (is_retired || !has_class ||
+					      space[i].disk_class == wanted);
 	}
 	bytes = MAX(p->bytes, s->needed_bytes);
+	must_leave = (disk_choice_narrow(allowed, wanted, bytes) && !has_class) || is_retired;
 	if (p->fs > CONFIG_VOLUME_BASE)
-		to = disk_choose_for_volume(allowed, is_retired ? DISK_NONE : p->disk, bytes);
-	else if (is_retired)
+		to = disk_choose_for_volume(allowed, must_leave ? DISK_NONE : p->disk, bytes);
+	else if (must_leave)
 		to = disk_choose(allowed, bytes);
 	else
 		to = disk_choose_emptier(allowed, p->disk, bytes);
@@ -359,6 +365,7 @@ static void release(struct disks *ds, uint32_t disk)
 		pthread_mutex_unlock(&ds->lock);
 		if (!disk_label_check(&entry) &&
 		    (!unlink(PATH_JOIN(entry.dir, DISK_PROBE_FILE)) || errno == ENOENT) &&
+		    (!unlink(PATH_JOIN(entry.dir, DISK_CLASS_FILE)) || errno == ENOENT) &&
 		    !rmdir(PATH_JOIN(entry.dir, "fs")) &&
 		    !unlink(PATH_JOIN(entry.dir, DISK_LABEL_FILE)))
 			file_sync_dir(entry.dir);

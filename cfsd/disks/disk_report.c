@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "cfsd/disks/disks_internal.h"
+#include "cluster/config/config_stripe.h"
 #include "cluster/lease/placement.h"
 #include "common/cleanup.h"
 #include "common/clock.h"
@@ -14,6 +15,11 @@
 enum { HANG_MS = 60000, STATE_HANG_MS = 10000 };
 
 /* ---- other nodes ---- */
+
+bool disk_report_is_last(const struct config *c, const struct config_fs *fs, uint32_t self)
+{
+	return fs->nr_in_sync == 1 && config_fs_in_sync(fs, self) && !config_shard_is_spare(c, fs);
+}
 
 static uint32_t other_node(const struct config *c, const struct config_fs *fs)
 {
@@ -71,7 +77,9 @@ static json_t *obstacle(const struct listing *l, const struct replica_place *p,
 	const struct replica_state *s = disks_state(l->ds, p->fs);
 	const struct disk_health *h = &l->ds->health[p->disk];
 
-	if (h->error && fs->nr_in_sync == 1 && fs->server == l->self)
+	if (h->error && fs->stripe && config_shard_is_spare(l->config, fs))
+		return NULL;
+	if (h->error && disk_report_is_last(l->config, fs, l->self))
 		return last_replica_obstacle(l->config, fs,
 					     l->ds->table.disks[p->disk].is_given_up);
 	if (!config_fs_is_member(fs, l->self) || config_fs_is_leaving(l->config, fs, l->self))
@@ -154,6 +162,11 @@ static json_t *describe(const struct listing *l, uint32_t disk)
 	else if (error)
 		state = "failed";
 	json_object_set_new(object, "state", json_string(state));
+	json_object_update_new(object,
+			       json_pack("{ss? sb}", "class",
+					 h->kind.disk_class ? disk_class_name(h->kind.disk_class) :
+							      NULL,
+					 "class_guessed", h->kind.is_guessed));
 	return object;
 }
 

@@ -13,6 +13,8 @@ struct disks_told {
 	uint64_t failed, filling;
 };
 
+/* Whether the cluster cannot do without this node's replica, even if its disk has failed. */
+bool disk_report_is_last(const struct config *c, const struct config_fs *fs, uint32_t self);
 /* The array of wire/disks.h. */
 json_t *disk_report_json(struct disks *ds, const struct config *c, uint32_t self);
 /* False: nothing has changed since TOLD. It also logs, and notices a disk that hangs. */

@@ -35,6 +35,7 @@ static bool look(const struct watcher *w, bool writes)
 	LOCK_SCOPE(&w->ds->lock);
 	struct disk_health *h = &w->ds->health[w->disk];
 	struct statvfs space = h->space;
+	struct disk_kind kind = h->kind;
 	int r;
 
 	if (h->watcher != w->number)
@@ -46,11 +47,15 @@ static bool look(const struct watcher *w, bool writes)
 	/* One failed access is not a failed disk. */
 	if (r < 0)
 		r = probe(&w->entry, true, &space);
+	if (!r && !kind.disk_class)
+		kind = disk_class_find(w->entry.dir);
 	pthread_mutex_lock(&w->ds->lock);
 	if (h->watcher != w->number)
 		return false;
 	h->probe_ms = 0;
 	h->space = space;
+	if (!h->kind.disk_class)
+		h->kind = kind;
 	disks_set_error(w->ds, w->disk, r);
 	return true;
 }

@@ -45,6 +45,7 @@ int disks_load(const char *state_dir, struct disks **ret_disks)
 	ds->changes = DATA_CHANGES_INIT;
 	ds->started_ms = monotonic_ms();
 	ds->is_managed = r;
+	ds->health[DISK_OF_STATE].kind = disk_class_find(state_dir);
 	*ret_disks = ds;
 	return 0;
 }
@@ -155,6 +156,7 @@ void disks_get_space(struct disks *ds, uint64_t excluded, struct disk_space ret_
 			.free = h->space.f_bavail * h->space.f_frsize,
 			.takes_replicas = *e->dir && !e->is_retired && !h->error &&
 					  !(excluded & DISK_BIT(i)),
+			.disk_class = h->kind.disk_class,
 		};
 	}
 	for (size_t i = 0; i < ds->table.nr_places; i++) {
@@ -169,7 +171,7 @@ void disks_get_space(struct disks *ds, uint64_t excluded, struct disk_space ret_
 	}
 }
 
-bool disks_measure(void *disks, uint64_t *ret_used, uint64_t *ret_size, uint64_t *ret_nr)
+bool disks_measure(void *disks, struct wire_usage ret_by_class[NR_CLASSES])
 {
 	struct disk_space space[DISKS_MAX];
 	struct disks *ds = disks;
@@ -179,13 +181,47 @@ bool disks_measure(void *disks, uint64_t *ret_used, uint64_t *ret_size, uint64_t
 	LOCK_SCOPE(&ds->lock);
 
 	disks_get_space(ds, 0, space);
-	*ret_used = *ret_size = *ret_nr = 0;
 	for (const struct disk_space *d = space; d < space + DISKS_MAX; d++) {
-		*ret_used += d->takes_replicas ? d->size - d->free : 0;
-		*ret_size += d->takes_replicas ? d->size : 0;
-		*ret_nr += d->takes_replicas;
+		for (enum disk_class i = 0; d->takes_replicas && i < NR_CLASSES; i++) {
+			if (i != CLASS_ANY && i != d->disk_class)
+				continue;
+			ret_by_class[i].bytes += d->size - d->free;
+			ret_by_class[i].size += d->size;
+			ret_by_class[i].files++;
+		}
 	}
 	return true;
+}
+
+void disks_follow(struct disks *ds, const struct config *c)
+{
+	if (!ds)
+		return;
+	LOCK_SCOPE(&ds->lock);
+
+	config_set(&ds->config, c);
+}
+
+enum disk_class disks_wanted_class(const struct disks *ds, uint32_t fs)
+{
+	const struct config_fs *known = ds->config ? config_fs_by_id(ds->config, fs) : NULL;
+
+	return known ? config_fs_class(known) : CLASS_ANY;
+}
+
+uint8_t disks_classes(struct disks *ds)
+{
+	LOCK_SCOPE(&ds->lock);
+	unsigned classes = 0;
+
+	for (uint32_t i = 0; i < DISKS_MAX; i++) {
+		const struct disk_kind *kind = &ds->health[i].kind;
+
+		if (*ds->table.disks[i].dir && !ds->table.disks[i].is_retired && kind->disk_class)
+			classes |= 1U << kind->disk_class |
+				   (kind->is_guessed ? CLASSES_ARE_GUESSED : 0);
+	}
+	return (uint8_t)classes;
 }
 
 uint64_t disks_state_hang_ms(void *disks)
@@ -256,6 +292,7 @@ static uint32_t choose_for_new(struct disks *ds, uint32_t fs, uint64_t excluded)
 	uint32_t disk;
 
 	disks_get_space(ds, excluded, space);
+	disk_choice_narrow(space, disks_wanted_class(ds, fs), 0);
 	disk = fs > CONFIG_VOLUME_BASE ? disk_choose_for_volume(space, DISK_NONE, 0) :
 					 disk_choose(space, 0);
 	for (uint32_t i = 0; disk == DISK_NONE && i < DISKS_MAX; i++)
@@ -377,6 +414,7 @@ static bool rebuild(struct disks *ds, struct replica_place place)
 
 	place.old_disks |= DISK_BIT(place.disk);
 	disks_get_space(ds, place.old_disks, space);
+	disk_choice_narrow(space, disks_wanted_class(ds, place.fs), place.bytes);
 	place.disk = disk_choose(space, place.bytes);
 	disks_state(ds, place.fs)->needs_other_node = place.disk == DISK_NONE;
 	if (place.disk == DISK_NONE || disks_set_place(ds, place) < 0)
@@ -482,6 +520,14 @@ bool disks_is_given_up(struct disks *ds, uint32_t fs)
 	LOCK_SCOPE(&ds->lock);
 
 	return is_given_up(ds, fs);
+}
+
+bool disks_is_written_off(struct disks *ds, uint32_t fs)
+{
+	LOCK_SCOPE(&ds->lock);
+	const uint32_t disk = disk_table_disk_of(&ds->table, fs);
+
+	return ds->table.disks[disk].is_retired && ds->health[disk].error;
 }
 
 bool disks_cut_off(struct disks *ds, uint32_t fs, bool is_last)

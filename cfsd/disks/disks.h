@@ -7,6 +7,7 @@
 #define CFS_CFSD_DISKS_H
 
 #include "cfsd/store/data.h"
+#include "cluster/config/config_storage.h"
 #include "cluster/identity/disk_table.h"
 
 struct disks;
@@ -16,7 +17,11 @@ int disks_load(const char *state_dir, struct disks **ret_disks);
 /* False until the first disk is added, and for NULL. */
 bool disks_are_managed(const struct disks *ds);
 /* The sums over the disks that take replicas. False: only the state directory counts. */
-bool disks_measure(void *disks, uint64_t *ret_used, uint64_t *ret_size, uint64_t *ret_nr);
+bool disks_measure(void *disks, struct wire_usage ret_by_class[NR_CLASSES]);
+/* The configuration says which class of disk each replica should have. NULL is fine for DS. */
+void disks_follow(struct disks *ds, const struct config *c);
+/* As the field `classes` of a node. A failed disk counts until it is removed. */
+uint8_t disks_classes(struct disks *ds);
 /* How long the disk of the state directory has not answered; 0 for NULL. It never blocks. */
 uint64_t disks_state_hang_ms(void *disks);
 
@@ -59,6 +64,8 @@ enum replica_order disks_poll_replica(struct disks *ds, uint32_t fs,
 				      const struct replica_news *news);
 void disks_note_reported_lost(struct disks *ds, uint32_t fs);
 bool disks_is_given_up(struct disks *ds, uint32_t fs);
+/* Whether the replica's disk has failed, and cfs disk remove has named it. */
+bool disks_is_written_off(struct disks *ds, uint32_t fs);
 
 /*
  * The thread of a replica cannot close it while its disk hangs. So another thread cuts the replica

@@ -6,12 +6,14 @@
 #include <sys/statvfs.h>
 
 #include "cfsd/disks/disk_choice.h"
+#include "cfsd/disks/disk_class.h"
 #include "cfsd/disks/disks.h"
 #include "cfsd/disk/data_changes.h"
 #include "cfsd/disk/hang_watch.h"
 
 struct disk_health {
 	struct statvfs space;
+	struct disk_kind kind;
 	int error; /* not 0: the disk has failed */
 	uint64_t failed_ms;
 	uint64_t probe_ms; /* when the running probe began; 0: none runs */
@@ -63,6 +65,7 @@ struct disks {
 	struct hang_watch state_watch;
 
 	pthread_mutex_t lock; /* guards all below */
+	const struct config *config; /* may be NULL */
 	struct disk_table table;
 	bool has_unsaved_sizes;
 	struct disk_health health[DISKS_MAX];
@@ -85,6 +88,7 @@ int disks_set_entry(struct disks *ds, uint32_t disk, const struct disk_entry *en
 /* The disks have changed, so those moves are tried again at once. */
 void disks_forget_failed_moves(struct disks *ds);
 void disks_set_error(struct disks *ds, uint32_t disk, int error);
+enum disk_class disks_wanted_class(const struct disks *ds, uint32_t fs);
 /* The disks of the set EXCLUDED take no replicas. */
 void disks_get_space(struct disks *ds, uint64_t excluded, struct disk_space ret_space[DISKS_MAX]);
 

@@ -128,9 +128,9 @@ static bool is_still_needed(const struct volume *v, const struct wire_object *o)
 bool fetch_check_loss(struct volume *v, const struct wire_object *o, int status)
 {
 	struct object_service *s = &v->serving->objects;
-	const bool is_tier = o->place & PLACE_TIER;
 
-	if (status != -ENOENT && status != -ENXIO && (status != -EIO || !is_tier))
+	if (status != -ENOENT && status != -ENXIO &&
+	    (status != -EIO || !data_place_damage_is_final(o->place)))
 		return false;
 	if (!volume_may_answer(v) || !is_still_needed(v, o))
 		return true;
@@ -142,7 +142,7 @@ bool fetch_check_loss(struct volume *v, const struct wire_object *o, int status)
 		  "%s: object %s is %s in %s %u, so a file gives EIO. Restore the files that "
 		  "'cfs fs lost-files' names",
 		  v->name, object_name(v->fs, o).text, status == -EIO ? "damaged" : "missing",
-		  is_tier ? "tier" : "data volume", o->place & ~PLACE_TIER);
+		  data_place_noun(o->place), data_place_number(o->place));
 	if (!data_loss_is_open(v) && !was_reported(v, o))
 		data_loss_note(v, LOSS_BLOCKS);
 	return true;

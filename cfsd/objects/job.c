@@ -2,11 +2,14 @@
 #include "cfsd/objects/job.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cfsd/core/pace.h"
 #include "cfsd/replica/sync.h"
 #include "cfsd/volume/commit.h"
+#include "cfsd/volume/errand.h"
+#include "cluster/config/config_spread.h"
 #include "common/log.h"
 #include "fs/inode/inode.h"
 #include "fs/objects/catalog.h"
@@ -59,7 +62,62 @@ void job_call_release(struct job_call *c)
 	*c = (struct job_call){ 0 };
 }
 
+/* ---- warming ---- */
+
+/* The serving may end while the worker reads. */
+struct warming {
+	struct volume *v;
+	uint64_t generation;
+	bool *is_running;
+	size_t nr_parts;
+	struct wire_object_part parts[];
+};
+
+static int warm(struct store *store, void *ctx)
+{
+	const struct warming *w = ctx;
+	struct data *d = store_data(store);
+
+	for (const struct wire_object_part *p = w->parts; p < w->parts + w->nr_parts; p++) {
+		_cleanup_free_ void *buf = malloc(p->len);
+
+		if (buf)
+			d->ops->read(d, p->ino, buf, p->len, p->off);
+	}
+	return 0;
+}
+
+static void warmed(void *ctx, int status)
+{
+	struct warming *w = ctx;
+
+	(void)status;
+	if (w->generation == w->v->generation) {
+		*w->is_running = false;
+		job_wake(w->v);
+	}
+	free(w);
+}
+
+void job_warm(struct volume *v, const struct packing *p, bool *is_running)
+{
+	struct warming *w = malloc(sizeof(*w) + p->nr_parts * sizeof(*p->parts));
+
+	if (!w)
+		return;
+	*w = (struct warming){ v, v->generation, is_running, p->nr_parts };
+	memcpy(w->parts, p->parts, p->nr_parts * sizeof(*p->parts));
+	*is_running = !errand_work(v, warm, warmed, w);
+	if (!*is_running)
+		free(w);
+}
+
 /* ---- the rate, and errors ---- */
+
+uint64_t job_quiet_ms(uint64_t seconds)
+{
+	return seconds * 1000;
+}
 
 bool job_is_allowed(const struct volume *v)
 {
@@ -71,7 +129,8 @@ void job_count(struct volume *v, uint64_t bytes)
 	struct object_service *s = &v->serving->objects;
 
 	s->due_us = pace_next_us(s->due_us, volume_now_ms(v), bytes,
-				 job_settings(v)->rate ?: PACE_DEFAULT_RATE);
+				 config_fs_rate(v->svc->config, job_settings(v)) ?:
+										   PACE_DEFAULT_RATE);
 }
 
 int job_no_volume_error(const struct volume *v)

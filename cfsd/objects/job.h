@@ -18,6 +18,11 @@ void job_call_start(struct volume *v, struct job_call *c, const struct object_re
 void job_put(struct volume *v, struct job_call *c, const struct wire_object *o, const void *bytes);
 void job_call_release(struct job_call *c);
 
+/* A worker brings the bytes of P into memory, so that the loop need not wait for the disk. */
+void job_warm(struct volume *v, const struct packing *p, bool *is_running);
+
+/* A setting that says how long data must have been quiet. The simulator shortens it. */
+uint64_t job_quiet_ms(uint64_t seconds);
 /* Does the rate allow another job? The second counts one. */
 bool job_is_allowed(const struct volume *v);
 void job_count(struct volume *v, uint64_t bytes);

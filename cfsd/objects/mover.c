@@ -7,10 +7,10 @@
 
 #include "cfsd/objects/fetch.h"
 #include "cfsd/objects/job.h"
+#include "cfsd/objects/relocation.h"
 #include "cfsd/objects/repack.h"
 #include "cfsd/replica/undecided.h"
 #include "cfsd/volume/commit.h"
-#include "cfsd/volume/errand.h"
 #include "cfsd/volume/room_io.h"
 #include "common/nsec.h"
 #include "fs/inode/inode.h"
@@ -65,49 +65,6 @@ static void end_job(struct volume *v, struct mover_job *job, int status)
 	release_job(job);
 }
 
-/* The serving may end while the worker reads. */
-struct warming {
-	struct volume *v;
-	struct mover_job *job;
-	uint64_t generation, ino, off, end;
-};
-
-static int warm(struct store *store, void *ctx)
-{
-	const struct warming *w = ctx;
-	_cleanup_free_ void *buf = malloc(w->end - w->off);
-	struct data *d = store_data(store);
-
-	if (buf)
-		d->ops->read(d, w->ino, buf, w->end - w->off, w->off);
-	return 0;
-}
-
-static void warmed(void *ctx, int status)
-{
-	struct warming *w = ctx;
-
-	(void)status;
-	if (w->generation == w->v->generation) {
-		w->job->is_warming = false;
-		job_wake(w->v);
-	}
-	free(w);
-}
-
-/* The loop must not wait for the disk. */
-static void begin_warming(struct volume *v, struct mover_job *job, uint64_t off, uint64_t end)
-{
-	struct warming *w = malloc(sizeof(*w));
-
-	if (!w)
-		return;
-	*w = (struct warming){ v, job, v->generation, job->ino, off, end };
-	job->is_warming = !errand_work(v, warm, warmed, w);
-	if (!job->is_warming)
-		free(w);
-}
-
 static void plan(struct volume *v, struct mover_job *job)
 {
 	const struct object_sizes *sizes = object_sizes();
@@ -129,7 +86,7 @@ static void plan(struct volume *v, struct mover_job *job)
 	job->state = JOB_READING;
 	if (!is_short)
 		job_count(v, job->packing.size);
-	begin_warming(v, job, off, end);
+	job_warm(v, &job->packing, &job->is_warming);
 }
 
 static int read_parts(struct volume *v, struct mover_job *job)
@@ -376,7 +333,7 @@ bool mover_holds_back(struct request *r, int status)
 	has_work = s->mover.queue.first || mover_is_busy(s);
 	if (status) {
 		has_work |= s->mover.queue.has_dropped || s->usage.account.volumes.garbage ||
-			    repack_may_free(v) ||
+			    repack_may_free(v) || relocation_may_free(v) ||
 			    (has_moved && now < s->mover.moved_ms + 2 * (uint64_t)JOB_RETRY_MS);
 	} else if (must_wait_for_repack(r, has_moved)) {
 		has_work = true;

@@ -32,6 +32,29 @@ static bool is_misplaced(const struct volume *v, uint32_t place)
 	return data_must_leave(v->svc->config, job_settings(v), place);
 }
 
+static bool is_short_of_space(const struct volume *v)
+{
+	uint64_t total, left;
+
+	object_client_capacity(v->svc->objects, job_settings(v), &total, &left);
+	return left < total / 5;
+}
+
+/* Has the filesystem a code, and objects that are not coded? */
+static bool has_any_to_code(const struct volume *v)
+{
+	const struct data_account *a = &v->serving->objects.usage.account;
+
+	return a->volumes.bytes > a->coded && config_fs_code(v->svc->config, job_settings(v));
+}
+
+static uint64_t code_after_s(const struct volume *v)
+{
+	if (is_short_of_space(v))
+		return 0;
+	return job_settings(v)->storage[STORAGE_CODE_AFTER] ?: CONFIG_CODE_AFTER_S;
+}
+
 /* ---- one object ---- */
 
 static void release_job(struct relocation_job *job)
@@ -43,6 +66,9 @@ static void release_job(struct relocation_job *job)
 
 static void end_job(struct volume *v, struct relocation_job *job, int status)
 {
+	static const char *const actions[] = { [GOAL_VOLUME] = "move an object to a data volume",
+					       [GOAL_STRIPE] = "code an object",
+					       [GOAL_TIER] = "move an object to its tier" };
 	struct relocation *s = &v->serving->objects.relocation;
 	const bool was_read = job->from.place & PLACE_TIER && !is_misplaced(v, job->from.place);
 
@@ -52,10 +78,7 @@ static void end_job(struct volume *v, struct relocation_job *job, int status)
 	if (was_read && (status == -ENOSPC || status == -EHOSTUNREACH || job->put.status) &&
 	    s->nr_used < WAITING_MAX)
 		(void)ARRAY_ADD(s->used, s->nr_used, job->from);
-	job_report(v,
-		   job->is_to_tier ? "move an object to its tier" :
-				     "move an object to a data volume",
-		   status);
+	job_report(v, actions[job->goal], status);
 	release_job(job);
 }
 
@@ -66,6 +89,24 @@ static bool is_current(struct volume *v, const struct wire_object *o,
 	       ret_entry->object.copy == o->copy;
 }
 
+/* 0: there is none. An object that must leave takes replicas while no stripe set is ready. */
+static uint32_t choose_place(struct volume *v, struct relocation_job *job)
+{
+	const struct config_fs *fs = job_settings(v);
+	uint32_t place;
+
+	if (job->goal == GOAL_TIER)
+		return fs->tier | PLACE_TIER;
+	if (job->goal == GOAL_STRIPE) {
+		place = object_client_choose_stripe(v->svc->objects, fs, job->from.size);
+		if (place || !is_misplaced(v, job->from.place))
+			return place;
+		job->goal = GOAL_VOLUME;
+	}
+	return object_client_choose(v->svc->objects,
+				    &(struct space_wish){ .fs = fs, .size = job->from.size });
+}
+
 static void begin_put(struct volume *v, struct relocation_job *job)
 {
 	const struct wire_object_part whole = { .len = job->from.size, .object = job->from };
@@ -74,7 +115,7 @@ static void begin_put(struct volume *v, struct relocation_job *job)
 	struct catalog_entry entry;
 	int r;
 
-	if (!is_current(v, &job->from, &entry) || (job->is_to_tier && !fs->tier)) {
+	if (!is_current(v, &job->from, &entry) || (job->goal == GOAL_TIER && !fs->tier)) {
 		release_job(job);
 		return;
 	}
@@ -85,13 +126,9 @@ static void begin_put(struct volume *v, struct relocation_job *job)
 	fetch_check_loss(v, &job->from, r);
 	job->to = job->from;
 	job->to.copy = s->writer + ++s->last_number;
-	job->to.place =
-		job->is_to_tier ?
-			fs->tier | PLACE_TIER :
-			object_client_choose(v->svc->objects,
-					     &(struct space_wish){ .fs = fs, .size = whole.len });
+	job->to.place = choose_place(v, job);
 	if (r < 0 || !job->to.place) {
-		end_job(v, job, r ?: job_no_volume_error(v));
+		end_job(v, job, r ?: job->goal == GOAL_STRIPE ? -EREMCHG : job_no_volume_error(v));
 		return;
 	}
 	job->state = JOB_PUTTING;
@@ -104,11 +141,14 @@ static void finish_put(struct volume *v, struct relocation_job *job)
 	struct catalog_entry entry;
 	int r = job->put.status;
 
-	if (!r && is_current(v, &job->from, &entry) && !is_misplaced(v, job->to.place)) {
+	if (!r && is_current(v, &job->from, &entry) && !is_misplaced(v, job->to.place) &&
+	    !data_place_is_destroyed(v->svc->config, job->to.place)) {
 		entry.object = job->to;
 		r = catalog_remove(&e.keys, &job->from);
 		r = job_commit(v, &e, r < 0 ? r : catalog_add(&e.keys, &entry));
-	} else if (!r || !job->is_to_tier) {
+		if (job->goal == GOAL_STRIPE)
+			v->serving->objects.mover.moved_ms = volume_now_ms(v);
+	} else if (!r || job->goal != GOAL_TIER) {
 		/* A tier's outage would pile up garbage that mostly does not exist. The sweep finds
 		 * it. */
 		job_discard(v, &job->to);
@@ -127,7 +167,7 @@ static struct relocation_job *free_job(struct relocation *s)
 }
 
 /* A job is free. */
-static void begin_job(struct volume *v, const struct wire_object *o, bool is_to_tier)
+static void begin_job(struct volume *v, const struct wire_object *o, enum relocation_goal goal)
 {
 	struct relocation *s = &v->serving->objects.relocation;
 	struct relocation_job *job = free_job(s);
@@ -136,9 +176,10 @@ static void begin_job(struct volume *v, const struct wire_object *o, bool is_to_
 		if (s->jobs[i].state != JOB_FREE && object_is_same(&s->jobs[i].from, o))
 			return;
 	*job = (struct relocation_job){
-		.state = JOB_READING, .from = *o, .is_to_tier = is_to_tier, .bytes = malloc(o->size)
+		.state = JOB_READING, .from = *o, .goal = goal, .bytes = malloc(o->size)
 	};
-	job_count(v, o->size);
+	if (goal != GOAL_STRIPE || !is_short_of_space(v))
+		job_count(v, o->size);
 	begin_put(v, job);
 }
 
@@ -178,10 +219,15 @@ static void take_used(struct volume *v)
 			r = catalog_save(&e.keys, &entry);
 		}
 		if (entry.object.place & PLACE_TIER && may_return)
-			begin_job(v, &entry.object, false);
+			begin_job(v, &entry.object, GOAL_VOLUME);
 	}
 	s->nr_used = nr_left;
 	job_commit(v, &e, r);
+}
+
+static bool can_code(const struct volume *v)
+{
+	return object_client_choose_stripe(v->svc->objects, job_settings(v), object_sizes()->chunk);
 }
 
 static void scan_objects(struct volume *v)
@@ -189,19 +235,37 @@ static void scan_objects(struct volume *v)
 	const struct config_tier *tier = config_tier_by_id(v->svc->config, job_settings(v)->tier);
 	struct relocation *s = &v->serving->objects.relocation;
 	VIEW_SCAN(scan, store_view(v->store), &s->pass.next, VIEW_SAME_KIND);
+	const bool may_code = can_code(v);
+	const uint64_t quiet_s = job_quiet_ms(code_after_s(v)) / 1000;
 	struct catalog_entry entry;
 
 	for (unsigned i = 0; i < JOB_KEYS && free_job(s) && key_pass_next(v, &s->pass, &scan);
 	     i++) {
-		bool is_cold;
+		enum relocation_goal goal = GOAL_VOLUME;
+		uint32_t place;
 
 		if (catalog_decode(scan.at.val, scan.at.vlen, &entry) < 0)
 			continue;
-		is_cold = tier && !tier->is_read_only && unused_s(&entry) > cold_after_s(v);
-		if (is_misplaced(v, entry.object.place) ||
-		    (is_cold && !(entry.object.place & PLACE_TIER)))
-			begin_job(v, &entry.object, is_cold);
+		place = entry.object.place;
+		if (tier && !tier->is_read_only && unused_s(&entry) > cold_after_s(v))
+			goal = GOAL_TIER;
+		else if (may_code && unused_s(&entry) >= quiet_s)
+			goal = GOAL_STRIPE;
+		if (is_misplaced(v, place) || (goal != GOAL_VOLUME && !(place & PLACE_TIER) &&
+					       (goal == GOAL_TIER || !place_is_stripe(place))))
+			begin_job(v, &entry.object, goal);
 	}
+}
+
+static uint64_t pause_ms(const struct volume *v)
+{
+	uint64_t after_s = cold_after_s(v);
+
+	if (data_account_leaving(&v->serving->objects.usage.account))
+		return JOB_RETRY_MS;
+	if (has_any_to_code(v))
+		after_s = MIN(after_s, MAX(code_after_s(v), 4));
+	return MIN(after_s * 1000 / 4, DAY_MS);
 }
 
 void relocation_step(struct volume *v)
@@ -209,9 +273,8 @@ void relocation_step(struct volume *v)
 	struct object_service *service = &v->serving->objects;
 	struct relocation *s = &service->relocation;
 	const bool has_misplaced = data_account_leaving(&service->usage.account);
-	const bool is_wanted = service->is_spreading && (has_misplaced || job_settings(v)->tier);
-	const uint64_t pause_ms = has_misplaced ? JOB_RETRY_MS :
-						  MIN(cold_after_s(v) * 1000 / 4, DAY_MS);
+	const bool is_wanted = service->is_spreading &&
+			       (has_misplaced || job_settings(v)->tier || has_any_to_code(v));
 
 	for (struct relocation_job *job = s->jobs; job < s->jobs + RELOCATION_JOBS; job++) {
 		if (job->state == JOB_READING)
@@ -226,7 +289,7 @@ void relocation_step(struct volume *v)
 	if (s->nr_used)
 		take_used(v);
 	if (free_job(s) && job_is_allowed(v) && volume_now_ms(v) >= s->retry_at_ms &&
-	    key_pass_begin(v, &s->pass, META_OBJECT, pause_ms))
+	    key_pass_begin(v, &s->pass, META_OBJECT, pause_ms(v)))
 		scan_objects(v);
 }
 
@@ -236,6 +299,11 @@ bool relocation_is_busy(const struct object_service *s)
 		if (s->relocation.jobs[i].state != JOB_FREE)
 			return true;
 	return s->relocation.pass.next.len;
+}
+
+bool relocation_may_free(const struct volume *v)
+{
+	return has_any_to_code(v) && can_code(v);
 }
 
 void relocation_release(struct object_service *s)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Moves whole objects: cold ones to the filesystem's tier, and back when they are read; and those
- * on data volumes with another number of replicas than the filesystem has.
+ * Moves whole objects: cold ones to the filesystem's tier, and back when they are read; quiet ones
+ * to stripe sets; and those at places that the filesystem's settings no longer allow.
  */
 #ifndef CFS_CFSD_OBJECTS_RELOCATION_H
 #define CFS_CFSD_OBJECTS_RELOCATION_H
@@ -10,6 +10,8 @@
 
 void relocation_step(struct volume *v);
 bool relocation_is_busy(const struct object_service *s);
+/* Would coding give space back if a writer waited for it? */
+bool relocation_may_free(const struct volume *v);
 void relocation_release(struct object_service *s);
 
 #endif

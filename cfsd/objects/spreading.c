@@ -13,8 +13,10 @@
 #include "cfsd/objects/garbage.h"
 #include "cfsd/objects/job.h"
 #include "cfsd/objects/mover.h"
+#include "cfsd/objects/packer.h"
 #include "cfsd/objects/relocation.h"
 #include "cfsd/objects/repack.h"
+#include "cfsd/objects/shard_fill.h"
 #include "cfsd/objects/sweep.h"
 #include "cfsd/objects/write_back.h"
 #include "cfsd/volume/commit.h"
@@ -53,11 +55,13 @@ void spreading_forget(struct volume *v)
 	struct object_service *s = &v->serving->objects;
 
 	mover_release(s);
+	packer_release(s);
 	write_back_release(s);
 	garbage_release(s);
 	relocation_release(s);
 	repack_release(s);
 	sweep_release(s);
+	shard_fill_release(s);
 	free(s->newly_missing);
 	data_account_release(&s->usage.account);
 }
@@ -124,7 +128,7 @@ static bool may_work(const struct volume *v)
 {
 	const struct config_fs *fs = v->serves ? job_settings(v) : NULL;
 
-	return fs && !fs->is_data && v->svc->config->level >= CONFIG_SPREAD_LEVEL &&
+	return fs && (!fs->is_data || fs->stripe) && v->svc->config->level >= CONFIG_SPREAD_LEVEL &&
 	       !v->store_broken && move_state(v->move.core) == MOVE_NONE;
 }
 
@@ -137,6 +141,9 @@ void spreading_tick(struct volume *v)
 	if (!may_work(v))
 		return;
 	s = &v->serving->objects;
+	s->is_due = true;
+	if (job_settings(v)->stripe)
+		return;
 	fetch_store_missing(v);
 	if (now >= s->usage.ms + USAGE_MS && (s->usage.lsn != store_position(v->store).lsn ||
 					      s->usage.version != v->svc->config->version)) {
@@ -155,7 +162,6 @@ void spreading_tick(struct volume *v)
 		garbage_tick(v);
 	repack_tick(v);
 	sweep_tick(v);
-	s->is_due = true;
 }
 
 bool spreading_step(struct volume *v)
@@ -163,7 +169,12 @@ bool spreading_step(struct volume *v)
 	if (!v->serves || !v->serving->objects.is_due || !may_work(v))
 		return false;
 	v->serving->objects.is_due = false;
+	if (job_settings(v)->stripe) {
+		shard_fill_step(v);
+		return true;
+	}
 	mover_step(v);
+	packer_step(v);
 	garbage_step(v);
 	if (v->serving->objects.has_maps) {
 		write_back_step(v);
@@ -181,7 +192,18 @@ bool spreading_is_busy(const struct volume *v)
 	return mover_is_busy(s) || (next && !next->written_ms) || garbage_is_busy(v) ||
 	       relocation_is_busy(s) || repack_is_busy(s) || s->write_back.ino ||
 	       s->write_back.pass.next.len || data_account_leaving(&s->usage.account) ||
-	       s->sweep.place;
+	       s->sweep.place || packer_is_busy(v) || shard_fill_is_busy(v);
+}
+
+/* Quiet data takes less space than new data, and is coded sooner when space runs short. */
+static uint64_t once_coded(const struct config *c, const struct config_fs *fs, uint64_t bytes)
+{
+	const uint32_t code = config_fs_code(c, fs);
+
+	if (!code || !config_nr_shard_volumes(c, code, config_fs_data_class(fs)))
+		return bytes;
+	return MAX(bytes,
+		   bytes / CODE_WIDTH(code) * CODE_K(code) * MIN(fs->copies, config_nr_stores(c)));
 }
 
 void spreading_prepare(struct request *r, struct op_env *env)
@@ -195,6 +217,10 @@ void spreading_prepare(struct request *r, struct op_env *env)
 	if (!fs)
 		return;
 	object_client_capacity(v->svc->objects, fs, &env->spread.total, &env->spread.free);
+	if (r->needs.tells_space) {
+		env->spread.total = once_coded(v->svc->config, fs, env->spread.total);
+		env->spread.free = once_coded(v->svc->config, fs, env->spread.free);
+	}
 	/* Some of its data may lie on disks that do not answer, or have fewer replicas so far. */
 	if (env->spread.total)
 		env->spread.total =

@@ -34,14 +34,17 @@ static uint64_t sum_graces(const struct config *c)
 	return sum;
 }
 
-/* The data volumes in order, and then the tiers. 0 at the end. */
+/* The data volumes in order, then the stripe sets, and then the tiers. 0 at the end. */
 static uint32_t next_place(const struct volume *v, uint32_t after)
 {
 	const struct config *c = v->svc->config;
+	struct stripe set = { after };
 
 	for (size_t i = 0; i < c->nr_fs; i++)
-		if (c->fs[i].is_data && c->fs[i].id > after)
+		if (c->fs[i].is_data && !c->fs[i].stripe && c->fs[i].id > after)
 			return c->fs[i].id;
+	if (config_stripe_next(c, &set))
+		return set.id;
 	for (size_t i = 0; v->svc->conf.tiers && i < c->nr_tiers; i++)
 		if ((c->tiers[i].id | PLACE_TIER) > after && may_sweep(&c->tiers[i]))
 			return c->tiers[i].id | PLACE_TIER;
@@ -73,6 +76,9 @@ static bool is_being_written(const struct serving *s, const struct wire_object *
 			return true;
 	for (size_t i = 0; i < REPACK_JOBS; i++)
 		if (object_is_same(&s->objects.repack.jobs[i].to, o))
+			return true;
+	for (size_t i = 0; i < PACK_JOBS; i++)
+		if (object_is_same(&s->objects.packer.jobs[i].object, o))
 			return true;
 	return tenure_alive(&s->tenures, o->writer);
 }

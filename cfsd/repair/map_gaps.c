@@ -13,6 +13,7 @@ struct search {
 	struct store *store;
 	const struct checksums *checksums;
 	uint64_t ino, sum_of_zeros;
+	uint64_t kept; /* No move has taken bytes before this offset. */
 	bool needs_sums; /* bytes without a checksum may be old ones that a row hid */
 	bool has_damage;
 	struct map_ranges *lost;
@@ -148,9 +149,8 @@ static int search_disk(struct search *s, uint64_t off, uint64_t end)
 		r = d->ops->seek(d, s->ino, off, !is_absent, &until);
 		r = r == -ENXIO ? 0 : r;
 		until = MIN(until, end);
-		if (!r && !is_absent && until > MAX(off, object_sizes()->kept))
-			r = search_edge(s, MAX(off, object_sizes()->kept)) ?:
-				    search_edge(s, until - 1);
+		if (!r && !is_absent && until > MAX(off, s->kept))
+			r = search_edge(s, MAX(off, s->kept)) ?: search_edge(s, until - 1);
 		for (uint64_t next; !r && off < until && (is_absent || s->needs_sums); off = next) {
 			next = MIN((off / CHUNK_SIZE + 1) * CHUNK_SIZE, until);
 			r = search_chunk(s, off, next, is_absent);
@@ -226,9 +226,8 @@ int map_gaps_find_lost(struct store *store, const struct inode *in, const struct
 		       const struct hidden_use *use, struct map_ranges *lost)
 {
 	static const uint8_t zeros[BLOCK_SIZE];
-	const struct map_range doubts[] = { { 0, 0 },
-					    { object_sizes()->kept, sv->head.end },
-					    { 0, sv->head.end } };
+	const uint64_t kept = in->flags & INODE_PACKED ? 0 : object_sizes()->kept;
+	const struct map_range doubts[] = { { 0, 0 }, { kept, sv->head.end }, { 0, sv->head.end } };
 	const uint64_t missed = sv->head.bytes - MIN(sv->bytes, sv->head.bytes);
 	MAP_RANGES(absent);
 	MAP_RANGES(gaps);
@@ -236,6 +235,7 @@ int map_gaps_find_lost(struct store *store, const struct inode *in, const struct
 			    .checksums = store_checksums(store),
 			    .ino = in->ino,
 			    .sum_of_zeros = checksum_of(zeros),
+			    .kept = kept,
 			    .needs_sums = !sv->fits_head,
 			    .lost = &absent };
 	int r = list_gaps(store_view(store), in, sv, &gaps);

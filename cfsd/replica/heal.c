@@ -74,7 +74,8 @@ static void begin_piece(struct healing *h, uint64_t ino, uint32_t len)
 
 static void fail_attempt(struct volume *v, struct missing *m)
 {
-	if (source_fail(v, &v->healing.round, &m->attempts) && v->serves)
+	if (source_fail(v, &v->healing.round, &m->attempts) && v->serves &&
+	    !repl_config(v->repl)->stripe)
 		log_error("fs",
 			  "%s: no replica has byte %" PRIu64 " of inode %" PRIu64
 			  ": remove that file, or write it again",

@@ -13,6 +13,7 @@
 
 #include "cfsd/replica/donors.h"
 #include "cfsd/replica/meta_check.h"
+#include "cfsd/store/checksum.h"
 #include "cfsd/store/copy_state.h"
 #include "cfsd/store/damage.h"
 #include "cfsd/repair/interrupted.h"
@@ -31,7 +32,7 @@ struct recovery {
 	uint64_t epoch;
 	bool is_repaired, is_copied;
 	unsigned loss_causes;
-	bool spreads;
+	bool spreads, has_shards;
 };
 
 /* After the other replicas have given what they have. 1: synced changes may be missing. */
@@ -61,6 +62,9 @@ static int run(struct store *s, void *ctx)
 		r = map_repair_copied(s, rec->v->name, rec->spreads);
 	if (r >= 0)
 		r = data_loss_store(s, rec->loss_causes | (is_mixed ? LOSS_METADATA : 0) | (r ? LOSS_RESTORED : 0));
+	/* A wrong shard would spoil all that is decoded from it, and the other slots can replace it. */
+	if (!r && rec->has_shards)
+		r = checksums_forbid_doubt(store_meta(s));
 	if (!r)
 		r = store_recover(s, rec->epoch);
 	/* The last step: until then another start does all of it again. */
@@ -147,7 +151,7 @@ void recover_start(struct volume *v, uint64_t epoch)
 		return;
 	}
 	*rec = (struct recovery){ v, epoch, copy_state_is_repaired(v->store), v->rollback.is_copied, loss_causes(v),
-				  fs && fs->spread == SPREAD_ON };
+				  fs && fs->spread == SPREAD_ON, fs && fs->stripe };
 	v->recovering = true;
 	if (rec->is_repaired)
 		donors_ask(v, begin, rec);

@@ -118,7 +118,8 @@ static void clear_blocks(struct volume *v, struct damaged_chunk *c, uint64_t blo
 
 static void fail_attempt(struct volume *v, struct damaged_chunk *c)
 {
-	if (source_fail(v, &v->repairing.round, &c->attempts) && v->serves)
+	if (source_fail(v, &v->repairing.round, &c->attempts) && v->serves &&
+	    !repl_config(v->repl)->stripe)
 		log_error("fs",
 			  "%s: no replica has byte %" PRIu64 " of inode %" PRIu64
 			  " undamaged: restore that file from a backup, or remove it",

@@ -74,6 +74,7 @@ struct scrub {
 	struct scrub_objects *objects; /* NULL before that phase */
 	struct scrub_objects *objects_alone; /* for SCRUB_CHECK_OBJECTS, while that runs */
 	bool has_checked_alone;
+	uint64_t fill_ticket; /* of a shard volume (cfsd/objects/shard_fill.h) */
 };
 
 static bool is_running(const struct scrub *sc)
@@ -122,7 +123,7 @@ static void forget_step(struct scrub *sc)
 	sc->step_id++;
 	sc->nr_passes = 0;
 	sc->nr_files = 0;
-	sc->nr_damaged = sc->due_us = 0;
+	sc->nr_damaged = sc->due_us = sc->fill_ticket = 0;
 	free(sc->step);
 	sc->step = NULL;
 	scrub_objects_free(TAKE_PTR(sc->objects));
@@ -181,12 +182,21 @@ static struct scrub_step *step_of(struct volume *v, uint64_t id)
 	return sc && sc->generation == v->generation && sc->step_id == id ? sc->step : NULL;
 }
 
-static void note_answer(struct scrub *sc, struct scrub_answer *a, int status)
+static void note_answer(struct volume *v, struct scrub_answer *a, int status)
 {
+	struct scrub *sc = v->scrub;
+	const struct block_range *range = &sc->step->range;
+
 	sc->step->nr_pending--;
 	a->is_valid = !status;
-	if (status == -EIO || status == -EBADMSG)
-		sc->state.running.read_errors++;
+	if (status != -EIO && status != -EBADMSG)
+		return;
+	sc->state.running.read_errors++;
+	/* No resync will replace a shard on a bad sector, so the other slots must. */
+	if (repl_config(v->repl)->stripe && range->nr) {
+		damage_note(store_damage(v->store), range->ino, range->first, BLOCK_BAD);
+		scrub_report_add_inode(&sc->state.running, range->ino);
+	}
 }
 
 /* Errands: `ino` is the step's id, `number` the position at the question. */
@@ -218,7 +228,7 @@ static void member_answered(struct volume *v, const struct errand *e, int status
 				  "copies'",
 				  v->name, file_service_node(v->svc, e->node));
 	}
-	note_answer(v->scrub, a, status);
+	note_answer(v, a, status);
 }
 
 static void ask_members(struct volume *v, struct scrub *sc, enum msg_type type, const void *req)
@@ -266,7 +276,7 @@ static int ask_for_keys(struct volume *v, struct scrub *sc)
 	req.last = (struct wire_blob){ last.b, (uint32_t)last.len };
 	if (!r)
 		ask_members(v, sc, MSG_scrub_keys, &req);
-	note_answer(sc, &sc->step->answers[0], r);
+	note_answer(v, &sc->step->answers[0], r);
 	count_bytes(v, sc, bytes);
 	sc->after = last;
 	/* This replica is about to be given up. The next server reads the metadata again. */
@@ -290,7 +300,7 @@ static void server_answered(struct volume *v, void *ctx, int status,
 		return;
 	if (!status)
 		memcpy(step->answers[0].checks, checks, step->range.nr * sizeof(*checks));
-	note_answer(v->scrub, &step->answers[0], status);
+	note_answer(v, &step->answers[0], status);
 }
 
 static int ask_for_blocks(struct volume *v, struct scrub *sc, struct block_range range)
@@ -486,8 +496,38 @@ static int ask_for_files(struct volume *v, struct scrub *sc)
 
 /* ---- objects ---- */
 
+/* A damaged shard is repaired when a new file has replaced it. False: the scrub goes on. */
+static bool check_shards(struct volume *v, struct scrub *sc)
+{
+	struct scrub_report *report = &sc->state.running;
+	const int r = shard_fill_await(&v->serving->objects.fill, &sc->fill_ticket,
+				       volume_now_ms(v));
+	size_t nr = 0, nr_gone = 0;
+	struct inode in;
+
+	if (!r)
+		return false;
+	sc->fill_ticket = 0;
+	report->incomplete_steps += r < 0;
+	for (; nr < SCRUB_INODES_MAX && report->inodes[nr]; nr++)
+		nr_gone += inode_load(store_view(v->store), report->inodes[nr], &in) == -ESTALE;
+	if (!nr || nr_gone < nr)
+		return true;
+	report->blocks_repaired += report->blocks_lost + report->blocks_unrepaired;
+	report->blocks_lost = report->blocks_unrepaired = 0;
+	memset(report->inodes, 0, sizeof(report->inodes));
+	if (nr < SCRUB_INODES_MAX && !report->read_errors)
+		return true;
+	/* The report has not named all damaged files, so only reading again tells what is left. */
+	report->read_errors = report->incomplete_steps = 0;
+	sc->state.ino = sc->state.block = sc->after.len = sc->nr_files = 0;
+	return false;
+}
+
 static bool check_objects(struct volume *v, struct scrub *sc)
 {
+	if (repl_config(v->repl)->stripe && !check_shards(v, sc))
+		return false;
 	if (v->serving->objects.has_maps) {
 		sc->objects = sc->objects ?: scrub_objects_new(v);
 		if (!sc->objects || !scrub_objects_step(sc->objects, &sc->state.running))

@@ -97,8 +97,7 @@ static void note_failure(struct scrub_objects *so, struct place_listing *p, int 
 	if (now < so->failing_ms + GIVE_UP_MS)
 		return;
 	log_warn("scrub", "%s: cannot check the objects in %s %" PRIu32 ": %s. See 'cfs status'",
-		 so->v->name, p->id & PLACE_TIER ? "tier" : "data volume", p->id & ~PLACE_TIER,
-		 strerror(-status));
+		 so->v->name, data_place_noun(p->id), data_place_number(p->id), strerror(-status));
 	p->is_given_up = true;
 	so->found.incomplete_steps++;
 }
@@ -116,8 +115,7 @@ static void answered(void *ctx, int status, struct wire_blob result)
 		p->has_ended = !result.len;
 		so->has_listed = true;
 	} else if (so->verb == OBJECT_GET && (!status || status == -ENOENT || status == -EIO)) {
-		/* A data volume reports its own damage, and may yet repair it. */
-		if (status == -ENOENT || (status && p->id & PLACE_TIER))
+		if (status == -ENOENT || (status && data_place_damage_is_final(p->id)))
 			note_missing(so);
 		else if (missing_has(&so->known, &so->sought))
 			missing_add(&so->returned, &so->sought);
@@ -140,7 +138,7 @@ static bool is_listed(struct place_listing *p, const char *name, uint32_t size)
 		const int64_t listed = space ? strtoll(space, NULL, 10) : -1;
 
 		if (order >= 0)
-			return !order && (listed < 0 || listed == size);
+			return !order && (listed < 0 || object_size_fits((uint64_t)listed, size));
 	}
 	return false;
 }
@@ -151,7 +149,8 @@ static bool look_for_object(struct scrub_objects *so)
 	struct object_request rq = { .verb = OBJECT_GET,
 				     .place = so->sought.place,
 				     .name = object_name(so->v->fs, &so->sought),
-				     .len = 1 };
+				     .len = place_is_stripe(so->sought.place) ? so->sought.size : 1,
+				     .size = so->sought.size };
 	struct place_listing *p = BY_ID_ADD(so->places, so->nr_places, rq.place);
 
 	if (data_place_is_destroyed(so->v->svc->config, rq.place)) {

@@ -77,9 +77,9 @@ static bool is_between_servers(const struct request *r)
 /* A command may read, and the one that restores a snapshot may change files. Neither holds anything. */
 static bool admit_without_session(struct request *r, const struct rpc_conn *conn)
 {
-	/* The leader removes the empty volumes to which no filesystem spreads. */
+	/* The leader removes the empty volumes to which no filesystem spreads. A stripe set may have to be rebuilt until then. */
 	if (r->needs.of_data_volume)
-		return !r->needs.room || config_pool_is_used(r->v->svc->config, repl_config(r->v->repl)->copies) || refused(r, -EROFS);
+		return !r->needs.room || repl_config(r->v->repl)->stripe || config_pool_is_used(r->v->svc->config, config_fs_pool(repl_config(r->v->repl))) || refused(r, -EROFS);
 	if (r->kind->needs != NEEDS_ROW || r->needs.restated || r->needs.by == OP_BY_LOCKS)
 		return refused(r, -EREMCHG);
 	return !op_is_change(r->kind->type) || snapshots_admit_restorer(&r->v->serving->snapshots, conn) || refused(r, -EREMCHG);

@@ -5,6 +5,7 @@
 
 #include "cfsd/clients/tenure_io.h"
 #include "cfsd/disk/witness.h"
+#include "cfsd/disks/disk_report.h"
 #include "cfsd/disks/disks.h"
 #include "cfsd/replica/followers.h"
 #include "cfsd/replica/usage_io.h"
@@ -111,8 +112,12 @@ static struct replica_news news_of(struct file_service *svc, const struct config
 
 struct lease_position disk_io_lost_position(struct disks *ds, const struct config_fs *fs)
 {
+	/* The leader then replaces a shard volume at once, if the others have all of its data. */
+	const bool is_given_up = disks_is_given_up(ds, fs->id) ||
+				 (fs->stripe && disks_is_written_off(ds, fs->id));
+
 	return (struct lease_position){ fs->id, .at = fs->epoch, .copy = LEASE_COPY_NONE,
-					.given_up = disks_is_given_up(ds, fs->id) };
+					.given_up = is_given_up };
 }
 
 /* Otherwise the leader would wait for this node, since it is alive. */
@@ -127,7 +132,7 @@ static void report_lost(struct file_service *svc, const struct config_fs *fs)
 
 enum disk_verdict disk_io_poll(struct file_service *svc, const struct config_fs *fs)
 {
-	const bool is_last = fs->nr_in_sync == 1 && config_fs_in_sync(fs, svc->conf.self);
+	const bool is_last = disk_report_is_last(svc->config, fs, svc->conf.self);
 	struct volume *v = volume_find(svc, fs->id);
 	const struct replica_news news = news_of(svc, fs, v);
 	const enum replica_order order = disks_poll_replica(svc->conf.disks, fs->id, &news);

@@ -65,6 +65,9 @@ static ssize_t read_file(struct replica_read *rd, bool may_not_wait)
 	r = len ? content_read(&env, &in, rd->bytes, len, m->off) : 0;
 	store_checksums(v->store)->loaded.len = 0;
 	store_checksums(v->store)->is_nonblocking = false;
+	/* No resync will replace a shard on a bad sector, so the other slots must. */
+	if (r == -EIO && repl_config(v->repl)->stripe && store_data(v->store)->unreadable)
+		damage_note(store_damage(v->store), in.ino, m->off / BLOCK_SIZE, BLOCK_BAD);
 	/* An object was synced, so a block that fails its checksum is no unsynced write. */
 	if (!r && rd->is_object && store_damage(v->store)->undecided.ino)
 		return -EAGAIN;

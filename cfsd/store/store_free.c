@@ -6,6 +6,7 @@
 #include "cfsd/store/checksum.h"
 #include "common/cleanup.h"
 #include "common/clock.h"
+#include "fs/inode/inode.h"
 
 /* So much in one step: it costs a sync, and whoever waits for the worker waits so long. */
 enum { STEP_FILES = 4096, STEP_MS = 100 };
@@ -105,12 +106,21 @@ int freeing_next(struct freeing *f, struct meta *m)
 	return trims_end(&f->trims, m);
 }
 
+/* An empty backing file would cost an inode of the disk for each packed file. Other files are truncated to be written again. */
+static bool is_packed_away(const struct trims *t, struct meta *m)
+{
+	const struct fs_view view = meta_view(m);
+	struct inode in;
+
+	return !t->off && t->end == UINT64_MAX && !inode_load_stored(&view, t->ino, &in) && in.flags & INODE_PACKED;
+}
+
 /* The checksums of a piece go first, in steps of their own if they are many. */
 static int free_piece(struct trims *t, struct meta *m, struct data *d)
 {
 	int r = t->off < t->end ? checksums_delete_some(m, t->ino, t->off, t->end) : 0;
 
-	return r ? MIN(r, 0) : trims_do(t, d);
+	return r ? MIN(r, 0) : trims_do(t, d, is_packed_away(t, m));
 }
 
 int freeing_step(struct freeing *f, struct meta *m, struct data *d)

@@ -328,6 +328,7 @@ void trims_begin(struct trims *t)
 	t->left = HASH_COUNT(t->files);
 	t->many = false;
 	t->nr_cut = 0;
+	t->has_removed = false;
 	t->ino = 0;
 }
 
@@ -365,7 +366,7 @@ int trims_sync(const struct trims *t, struct data *d)
 {
 	int r = 0;
 
-	if (t->nr_cut > TRIMS_SYNC_MAX)
+	if (t->nr_cut > TRIMS_SYNC_MAX || t->has_removed)
 		return d->ops->sync(d, 0);
 	for (size_t i = 0; !r && i < t->nr_cut; i++)
 		r = d->ops->sync(d, t->cut[i]);
@@ -408,10 +409,11 @@ bool trims_next(struct trims *t)
 	return false;
 }
 
-int trims_do(struct trims *t, struct data *d)
+int trims_do(struct trims *t, struct data *d, bool removes)
 {
-	int r = t->off < t->end ? data_free_some(d, t->ino, t->off, t->end) : 1;
+	int r = removes ? data_remove_some(d, t->ino) : t->off < t->end ? data_free_some(d, t->ino, t->off, t->end) : 1;
 
+	t->has_removed |= removes;
 	t->done = !r;
 	return r < 0 ? r : 0;
 }

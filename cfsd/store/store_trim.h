@@ -29,6 +29,7 @@ struct trims {
 	struct trimmed *unsaved; /* its key is still to be added to the batch */
 	uint64_t cut[TRIMS_SYNC_MAX]; /* files that were cut since trims_begin(); with more than fit here, all are synced */
 	size_t nr_cut;
+	bool has_removed; /* a file since then, which only a sync of all makes durable */
 
 	uint64_t ino;	      /* the piece that a worker cuts */
 	pthread_mutex_t lock; /* held by a worker that frees; guards all below */
@@ -66,8 +67,8 @@ bool trims_are_many(const struct trims *t);
 void trims_begin(struct trims *t);
 /* True: there is a piece of what is due, for trims_do(). */
 bool trims_next(struct trims *t);
-/* Lock held. */
-int trims_do(struct trims *t, struct data *d);
+/* Lock held. With REMOVES the piece is the whole file, and the file itself goes too. */
+int trims_do(struct trims *t, struct data *d, bool removes);
 /* A worker's, after the last piece: if a loss of power took a cut back that the list has forgotten, the bytes would be read again. */
 int trims_sync(const struct trims *t, struct data *d);
 /* Then what was cut leaves the list. */

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "cfsd/tier/compression.h"
 #include "common/bytes.h"
 #include "common/input.h"
 
@@ -113,10 +114,19 @@ static int prepare_list(struct s3_call *c, const char *after, struct s3_request 
 		       s3_query_add(rq, "start-after", after);
 }
 
+static int seal_body(struct s3_call *c)
+{
+	const bool is_compressed = c->tier.compresses && tier_compress(&c->body);
+
+	c->is_sealed = true;
+	return seal_close(c->tier.key, c->name.text, c->body.buf, c->body.len, is_compressed);
+}
+
 int s3_call_prepare(struct s3_call *c, struct s3_request *rq)
 {
 	const char *name = c->undeleted.len ? c->undeleted.p : c->name.text;
 	char key[S3_KEY_MAX];
+	int r;
 
 	c->received.len = 0;
 	*c->version = '\0';
@@ -143,11 +153,9 @@ int s3_call_prepare(struct s3_call *c, struct s3_request *rq)
 	if (c->verb != OBJECT_PUT)
 		return 0;
 	rq->method = "PUT";
+	r = c->is_sealed ? 0 : seal_body(c);
 	rq->body = wire_blob_of(&c->body);
-	if (c->is_sealed)
-		return 0;
-	c->is_sealed = true;
-	return seal_close(c->tier.key, name, c->body.buf, c->body.len);
+	return r;
 }
 
 /* ---- replies ---- */
@@ -221,6 +229,8 @@ static enum s3_next open_object(struct s3_call *c, const char *name)
 	struct wire_writer *w = &c->received;
 
 	c->outcome.status = seal_open(c->tier.key, name, w->buf, w->len);
+	if (c->outcome.status > 0)
+		c->outcome.status = tier_decompress(w);
 	if (c->outcome.status)
 		return c->outcome.status == -EIO ? suspect_loss(c, -EIO) : S3_RETRY;
 	if (c->awaits_label && c->verb == OBJECT_GET)

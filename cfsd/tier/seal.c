@@ -8,6 +8,7 @@
 #include <string.h>
 
 static const uint8_t MAGIC[] = { 'C', 'F', 'S', '1' };
+static const uint8_t MAGIC_COMPRESSED[sizeof(MAGIC)] = { 'C', 'F', 'S', '2' };
 
 static int run_cipher(const uint8_t key[TIER_KEY_LEN], const char *name, uint8_t *buf, size_t len,
 		      bool encrypts)
@@ -31,9 +32,10 @@ static int run_cipher(const uint8_t key[TIER_KEY_LEN], const char *name, uint8_t
 	return r;
 }
 
-int seal_close(const uint8_t key[TIER_KEY_LEN], const char *name, uint8_t *buf, size_t len)
+int seal_close(const uint8_t key[TIER_KEY_LEN], const char *name, uint8_t *buf, size_t len,
+	       bool is_compressed)
 {
-	memcpy(buf, MAGIC, sizeof(MAGIC));
+	memcpy(buf, is_compressed ? MAGIC_COMPRESSED : MAGIC, sizeof(MAGIC));
 	if (RAND_bytes(buf + sizeof(MAGIC), SEAL_HEAD - sizeof(MAGIC)) != 1)
 		return -EAGAIN;
 	return run_cipher(key, name, buf, len, true);
@@ -41,5 +43,7 @@ int seal_close(const uint8_t key[TIER_KEY_LEN], const char *name, uint8_t *buf, 
 
 int seal_open(const uint8_t key[TIER_KEY_LEN], const char *name, uint8_t *buf, size_t len)
 {
-	return len < SEAL_OVERHEAD ? -EIO : run_cipher(key, name, buf, len, false);
+	const int r = len < SEAL_OVERHEAD ? -EIO : run_cipher(key, name, buf, len, false);
+
+	return r < 0 ? r : !memcmp(buf, MAGIC_COMPRESSED, sizeof(MAGIC));
 }

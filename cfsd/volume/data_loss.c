@@ -14,6 +14,7 @@
 
 #define KEY_DATA_LOSS KEY_SYSTEM("data_loss")
 enum { VALUE_VERSION = 1, VALUE_LEN = 21 };
+enum { BEYOND_CODE = 1 << 30 }; /* among the causes of a shard volume: its loss shows */
 
 struct data_loss {
 	uint64_t number; /* counts the losses */
@@ -83,6 +84,44 @@ int data_loss_store(struct store *s, unsigned causes)
 	return meta_commit(store_meta(s), &b, false);
 }
 
+static unsigned shown_causes(const struct volume *v, unsigned causes)
+{
+	return repl_config(v->repl)->stripe && !(causes & BEYOND_CODE) ?
+		       0 :
+		       causes & ~(unsigned)BEYOND_CODE;
+}
+
+unsigned data_loss_of_shards(struct volume *v, uint64_t *ret_number)
+{
+	struct data_loss loss;
+
+	load(v->store, &loss);
+	*ret_number = loss.number;
+	return loss.causes | v->data_loss.unsaved;
+}
+
+void data_loss_note_beyond_code(struct volume *v)
+{
+	struct data_loss loss;
+
+	if (load(v->store, &loss) < 0 || loss.causes & BEYOND_CODE)
+		return;
+	if (!loss.causes)
+		loss = (struct data_loss){ loss.number, nsec_now() / NSEC_PER_SEC, LOSS_BLOCKS };
+	loss.causes |= BEYOND_CODE;
+	if (!commit_txn(v, put(&v->txn.meta, &loss)))
+		v->data_loss.is_announced = false;
+}
+
+void data_loss_settle(struct volume *v, uint64_t number)
+{
+	struct data_loss loss;
+
+	if (!load(v->store, &loss) && loss.number == number && loss.causes &&
+	    !shown_causes(v, loss.causes))
+		commit_txn(v, put(&v->txn.meta, &(struct data_loss){ .number = number }));
+}
+
 static void post_event(struct volume *v, enum event_kind kind, unsigned causes)
 {
 	const struct file_service_conf *conf = &v->svc->conf;
@@ -109,6 +148,7 @@ static void announce(struct volume *v)
 	/* The sweep must wait, because another node's replica may yet be exported. */
 	if (!loss.number && repl_config(v->repl)->stale_epoch == CONFIG_RECOVER_EMPTIED)
 		data_loss_note(v, LOSS_STALE);
+	loss.causes = shown_causes(v, loss.causes);
 	if (!loss.causes)
 		return;
 	log_error("fs", "%s: DATA LOSS: %s. Check the files, then run 'cfs fs acknowledge-loss %s'",
@@ -152,7 +192,7 @@ json_t *data_loss_json(struct volume *v)
 	save(v);
 	if (load(v->store, &loss) < 0)
 		return NULL;
-	loss.causes |= v->data_loss.unsaved;
+	loss.causes = shown_causes(v, loss.causes | v->data_loss.unsaved);
 	if (!loss.causes)
 		return json_null();
 	return json_pack("{sIsIsI}", "number", (json_int_t)loss.number, "found",
@@ -168,7 +208,7 @@ int data_loss_acknowledge(struct volume *v, uint64_t number)
 		return r;
 	if (loss.number != number || v->data_loss.unsaved)
 		return -ESTALE;
-	if (!loss.causes)
+	if (!shown_causes(v, loss.causes))
 		return 0;
 	r = commit_txn(v, put(&v->txn.meta, &(struct data_loss){ .number = number }));
 	if (r < 0)

@@ -21,6 +21,15 @@ void data_loss_tick(struct volume *v);
 /* Is there a loss that nobody has acknowledged? True in doubt. */
 bool data_loss_is_open(struct volume *v);
 
+/*
+ * The loss of a shard volume stays hidden, because the other slots of its set make up for it
+ * (cfsd/objects/shard_fill.h). The first function gives its causes and its number. The second
+ * makes it show. The third ends it, unless it shows or there is a later one.
+ */
+unsigned data_loss_of_shards(struct volume *v, uint64_t *ret_number);
+void data_loss_note_beyond_code(struct volume *v);
+void data_loss_settle(struct volume *v, uint64_t number);
+
 /* The field "loss" of wire/scrub.h. NULL: the record cannot be read. */
 json_t *data_loss_json(struct volume *v);
 /* -ESTALE: there is a later loss than the one with this NUMBER. */

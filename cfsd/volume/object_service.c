@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cfsd/volume/object_service.h"
 
+#include <errno.h>
 #include <sys/param.h>
 
 #include "common/array.h"
@@ -78,4 +79,14 @@ void object_service_note_garbage(struct object_service *s, const struct batch *m
 			g->is_complete = g->nr < NEW_GARBAGE_MAX &&
 					 !ARRAY_ADD(g->objects, g->nr, entry.object);
 	}
+}
+
+int shard_fill_await(struct shard_fill *f, uint64_t *ticket, uint64_t now_ms)
+{
+	*ticket = *ticket ?: f->nr_passes + 1;
+	if (f->nr_passes < *ticket)
+		f->due_ms = now_ms;
+	if (f->nr_passes < *ticket || f->is_running || f->is_filled)
+		return 0;
+	return f->error ? -EAGAIN : 1;
 }

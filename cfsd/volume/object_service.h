@@ -11,7 +11,7 @@ struct missing_objects;
 struct object_call;
 struct volume;
 
-enum { MOVER_JOBS = 4, RELOCATION_JOBS = 4, REPACK_JOBS = 2 };
+enum { MOVER_JOBS = 4, RELOCATION_JOBS = 4, REPACK_JOBS = 2, PACK_JOBS = 4, FILL_JOBS = 4 };
 
 /* A call whose result the pump takes (cfsd/objects/job.h). */
 struct job_call {
@@ -48,7 +48,7 @@ struct mover_job {
 struct relocation_job {
 	enum job_state state;
 	struct wire_object from, to;
-	bool is_to_tier;
+	enum relocation_goal { GOAL_VOLUME, GOAL_STRIPE, GOAL_TIER } goal;
 	void *bytes;
 	struct job_call put;
 };
@@ -91,6 +91,55 @@ struct repacker {
 	uint64_t thinned_ms, freed_ms, retry_at_ms;
 };
 
+/* Quiet files on their way into a shared object. */
+struct pack_job {
+	enum job_state state;
+	bool is_warming;
+	struct packed_file {
+		uint64_t ino, change, ctime;
+		struct wire_logpos stamp;
+		size_t first_part, end_part;
+		bool is_read, is_done;
+	} *files;
+	size_t nr_files;
+	struct packing packing;
+	uint8_t *bytes;
+	struct wire_object object;
+	struct job_call put;
+};
+
+/* cfsd/objects/packer.h */
+struct packer {
+	struct key_pass pass;
+	struct pack_job jobs[PACK_JOBS], next; /* The pass is filling `next`. */
+	uint64_t began_ns, began_lsn; /* of the last pass */
+	uint64_t from_ns; /* Earlier passes have dealt with the files whose ctime is older. */
+	uint64_t left_ns; /* the oldest ctime among the files that the last pass has left */
+	uint64_t nr_passes, retry_at_ms;
+};
+
+/* cfsd/objects/shard_fill.h */
+struct shard_fill {
+	bool is_running, is_listing, has_listed_all;
+	bool was_lacking; /* when the pass began */
+	bool is_filled; /* The configuration still has to hear of that. */
+	bool had_lost; /* in the pass before */
+	int error; /* of the last pass */
+	uint64_t nr_passes, nr_rebuilt, nr_lost;
+	uint64_t loss, filled_loss; /* numbers of data_loss.h: when the pass began; dealt with */
+	uint64_t due_ms, retry_at_ms, order_at_ms;
+	struct object_name after;
+	struct job_call list;
+	struct wire_blob rest; /* of its page */
+	struct fill_job {
+		bool is_running, replaces;
+		enum object_verb verb; /* of `call` */
+		struct object_name name;
+		struct job_call call;
+		struct wire_writer shard;
+	} jobs[FILL_JOBS];
+};
+
 struct collector {
 	struct key_pass pass;
 	struct wire_object *objects; /* of one step of the pass, by place and name */
@@ -130,6 +179,8 @@ struct object_service {
 		uint64_t scanned_ms;
 	} mover;
 
+	struct packer packer;
+	struct shard_fill fill; /* of a shard volume, which has none of the other jobs */
 	struct repacker repack;
 
 	struct write_back {
@@ -182,5 +233,10 @@ void object_service_note_change(struct object_service *s, const struct txn *txn,
 void object_service_note_garbage(struct object_service *s, const struct batch *meta);
 /* A later pass may repack this object. True: it is sparse enough for that. */
 bool repacker_note(struct repacker *p, const struct catalog_entry *entry);
+/*
+ * Asks for a pass that begins after the first call, for which *TICKET is 0. Returns 0 until that
+ * pass has ended, then 1, or -EAGAIN if it could not reach enough slots.
+ */
+int shard_fill_await(struct shard_fill *f, uint64_t *ticket, uint64_t now_ms);
 
 #endif

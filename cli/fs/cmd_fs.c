@@ -82,7 +82,9 @@ static void check_copies(struct fs_args *a, const struct argp_state *state)
 static void check_set(struct fs_args *a, const struct argp_state *state)
 {
 	static const char usual[] = "use ack=copies or ack=node, copies=1 to 8, spread=on, off or auto, spread-after=TIME, "
-				    "tier=NAME|none, cold-after=TIME, or rate=SIZE (at least 1M), rate=none or rate=default";
+				    "tier=NAME|none, cold-after=TIME, class= or data-class=ssd, hdd, any or auto, pack=on, off or auto, "
+				    "pack-after=TIME, code=K+M (K from 2 to 12, M from 1 to 4), auto or off, code-after=TIME, "
+				    "or rate=SIZE (at least 1M), rate=none or rate=default";
 
 	for (unsigned i = 1; i < a->nr_words; i++)
 		if (!fs_setting_is_good(a->words[i]))
@@ -247,7 +249,8 @@ int cmd_fs(int argc, char **argv)
 		  "Creates and destroys the filesystems of the cluster, and chooses their replicas "
 		  "and servers while they are in use.\v"
 		  "SETTING is ack=copies|node, copies=N, rate=SIZE, spread=on|off|auto, spread-after=TIME, "
-		  "tier=NAME|none or cold-after=TIME.\n"
+		  "tier=NAME|none, cold-after=TIME, class=ssd|hdd|any|auto, data-class=ssd|hdd|any|auto, "
+		  "pack=on|off|auto, pack-after=TIME, code=K+M|auto|off or code-after=TIME.\n"
 		  "A command that copies or moves shows its progress. The work continues if the "
 		  "command is interrupted. To empty a node, use cfs drain.",
 		  &w);

@@ -111,18 +111,18 @@ static bool check_names(const struct config *c, const struct options *o)
 }
 
 /* As in struct data_account. A filesystem's interval is its own: others share its data volumes. */
-static unsigned chosen_pools(const struct cli_node *n, const struct options *o)
+static uint64_t chosen_pools(const struct cli_node *n, const struct options *o)
 {
-	unsigned pools = 0;
+	uint64_t pools = 0;
 	DATA_REPORT(data);
 
 	for (size_t i = 0; i < o->nr_names; i++) {
 		const struct config_fs *fs = config_fs_by_name(n->config, o->names[i]);
 
 		if (!strcmp(o->names[i], CONFIG_ALL_VOLUMES))
-			pools = UINT_MAX;
+			pools = UINT64_MAX;
 		else if (o->mode != OPT_EVERY)
-			pools |= data_report_ask(n, fs, &data) ? UINT_MAX : data.account.pools;
+			pools |= data_report_ask(n, fs, &data) ? UINT64_MAX : data.account.pools;
 	}
 	return pools;
 }
@@ -213,7 +213,7 @@ static void add_account(const struct scrubs *s, struct integrity *it)
 	for (size_t i = 0; i < s->nr; i++) {
 		const enum scrub_result result = scrub_result_of(&s->list[i]);
 
-		if (!data_account_at(&data.account, s->list[i].fs).bytes)
+		if (!data_account_at(&data.account, s->list[i].place).bytes)
 			continue;
 		if (result == SCRUB_RESULT_DAMAGED)
 			it->has_damaged_volume = true;
@@ -297,7 +297,7 @@ static int run(struct cli_node *n, const struct options *o)
 	_cleanup_free_ struct scrub_watch *watches = calloc(c->nr_fs, sizeof(*watches));
 	_cleanup_free_ bool *was_running = calloc(c->nr_fs, sizeof(*was_running));
 	_cleanup_free_ struct scrub_paths *paths = malloc(sizeof(*paths));
-	const unsigned pools = chosen_pools(n, o);
+	const uint64_t pools = chosen_pools(n, o);
 	struct scrubs s = { n, 0, list, watches };
 
 	if (!list || !watches || !was_running || !paths) {
@@ -306,7 +306,7 @@ static int run(struct cli_node *n, const struct options *o)
 	}
 	for (size_t i = 0; i < c->nr_fs; i++)
 		if (is_chosen(c, &c->fs[i], o) ||
-		    (c->fs[i].is_data && pools >> c->fs[i].copies & 1))
+		    (c->fs[i].is_data && pools >> config_fs_pool(&c->fs[i]) & 1))
 			list[s.nr++].fs = c->fs[i].id;
 	scrubs_ask(&s, o->mode == OPT_STATUS ? STATUS_PATIENCE_S : ORDER_PATIENCE_S);
 	if (!o->mode)

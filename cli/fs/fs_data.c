@@ -9,6 +9,7 @@
 #include "cli/fs/fs.h"
 #include "cli/lib/integrity.h"
 #include "cli/lib/units.h"
+#include "cluster/config/config_stripe.h"
 #include "common/cleanup.h"
 #include "common/clock.h"
 #include "common/escape.h"
@@ -27,7 +28,7 @@ void fs_data_describe(const struct data_report *report, char ret_text[FS_LINE_MA
 {
 	const struct data_account *a = &report->account;
 	const uint64_t lacking = data_account_below(a, report->due);
-	char size[UNITS_LEN];
+	char size[UNITS_LEN], faults[DATA_FAULTS_LEN];
 
 	*ret_text = '\0';
 	if (report->err)
@@ -42,6 +43,9 @@ void fs_data_describe(const struct data_report *report, char ret_text[FS_LINE_MA
 	else if (lacking)
 		snprintf(ret_text, FS_LINE_MAX, "%s of its data has fewer than %u replicas",
 			 units_size(lacking, size), report->due);
+	else if (a->short_of_shards)
+		snprintf(ret_text, FS_LINE_MAX, "%s of its coded data lacks shards: %s",
+			 units_size(a->short_of_shards, size), data_report_faults(a, faults));
 	else if (data_account_leaving(a))
 		snprintf(ret_text, FS_LINE_MAX, "%s of its data still has to move",
 			 units_size(data_account_leaving(a), size));
@@ -76,6 +80,7 @@ static void print_left(const char *name, const struct data_account *a)
 static bool has_same_settings(const struct config_fs *fs, const struct config_fs *wanted)
 {
 	return fs && fs->copies == wanted->copies && fs->tier == wanted->tier &&
+	       fs->storage[STORAGE_CODE] == wanted->storage[STORAGE_CODE] &&
 	       (fs->spread == wanted->spread || wanted->spread == SPREAD_AUTO);
 }
 
@@ -170,7 +175,8 @@ void fs_data_print_users(const struct cli_node *n, const struct data_reports *al
 	char size[UNITS_LEN];
 
 	for (size_t i = 0; i < all->nr; i++) {
-		const uint64_t bytes = data_account_at(&all->v[i].account, volume->id).bytes;
+		const uint64_t bytes =
+			data_account_at(&all->v[i].account, config_volume_place(volume)).bytes;
 
 		if (bytes || all->v[i].err)
 			printf("  %s holds %s of filesystem %s.\n", volume->name,

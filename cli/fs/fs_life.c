@@ -22,6 +22,7 @@
 #include "cli/lib/units.h"
 #include "cluster/config/inode32.h"
 #include "cluster/config/junction.h"
+#include "cluster/config/config_stripe.h"
 #include "common/cleanup.h"
 #include "common/dir.h"
 #include "common/escape.h"
@@ -479,6 +480,10 @@ static int destroy_volume(const struct cli_node *n, const struct fs_args *a, con
 	DATA_REPORTS(data);
 	int r;
 
+	if (config_shard_is_spare(n->config, fs)) {
+		print_error("cfs fs: %s is a slot of a stripe set that works: CFS replaces it if it is lost, and cfs fs copies remove moves it\n", fs->name);
+		return 1;
+	}
 	if (replicas_ready(n->config, fs) > 1) {
 		print_error("cfs fs: %s is a data volume that works: it goes by itself when no filesystem spreads to it\n", fs->name);
 		return 1;

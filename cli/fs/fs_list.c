@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/fs/fs_spread.h"
+#include "cli/fs/fs_storage.h"
 #include "cli/lib/drift.h"
 #include "cli/fs/fs.h"
 #include "cli/lib/mounted.h"
@@ -63,6 +64,8 @@ static bool describe(const struct cli_node *n, const struct usages *all, const s
 		snprintf(ret_text, FS_LINE_MAX, "NOT SERVED: %s. %s", o.reason, o.remedy);
 	else
 		fs_describe(n, all, fs, ret_text);
+	if (!*ret_text && fs->lacks_shards)
+		snprintf(ret_text, FS_LINE_MAX, "its shards are being rebuilt");
 	if (!*ret_text)
 		fs_data_describe(data, ret_text);
 	return is_out;
@@ -105,6 +108,7 @@ static json_t *json_row(const struct cli_node *n, const struct usages *all, cons
 					    members_json(n, fs), "pending", *waits ? waits : NULL));
 	json_object_set_new(o, "rate", !fs->rate ? json_null() : json_integer(fs->rate == CONFIG_RATE_ANY ? 0 : (json_int_t)fs->rate));
 	fs_spread_add_settings(fs, o);
+	fs_storage_add_settings(fs, o);
 	json_object_set_new(o, "data", data_report_json(n->config, fs->copies ? data : NULL));
 	if (st)
 		add_stat(n, o, st);
@@ -315,6 +319,7 @@ static void show_words(const struct cli_node *n, const struct usages *all, const
 	show_copies(n, all, fs);
 	printf("ack      %s\n", ack_of(fs));
 	fs_spread_show(n->config, fs, data);
+	fs_storage_show(n->config, fs, data);
 	describe(n, all, fs, data, serving_of(fs, st), waits);
 	if (*waits)
 		printf("pending  %s\n", waits);

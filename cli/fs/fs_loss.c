@@ -94,11 +94,11 @@ static bool check_users(struct cli_node *n, const struct integrity *losses, size
 		bool is_affected = false;
 
 		for (const struct integrity *it = losses; it < losses + nr; it++)
-			is_affected |=
-				it->is_data ?
-					data.v[i].err ||
-						data_account_at(&data.v[i].account, it->fs).bytes :
-					it->fs == c->fs[i].id;
+			is_affected |= it->is_data ?
+					       data.v[i].err || data_account_at(&data.v[i].account,
+										it->place)
+									.bytes :
+					       it->fs == c->fs[i].id;
 		if (is_affected && !check_user(n, c->fs[i].id))
 			return false;
 	}

@@ -10,14 +10,19 @@
 #include "cli/recovery/remote_keys.h"
 #include "cli/tier/tier.h"
 #include "cluster/config/config_spread.h"
+#include "cluster/config/config_stripe.h"
 #include "common/escape.h"
 #include "fs/inode/inode.h"
 
 static const struct fs_view *open_volume(void *ctx, uint32_t id)
 {
 	struct remote_keys *volume = ctx;
+	const struct config *c = volume->node->config;
+	const struct config_fs *known = config_fs_by_id(c, id);
 	VIEW_VALUE(root);
 
+	if (known && !node_is_up(c, known->server) && config_shard_is_spare(c, known))
+		return NULL;
 	remote_keys_init(volume, volume->node, id);
 	if (!config_fs_by_id(volume->node->config, id) && !fs_refresh(volume->node) &&
 	    !config_fs_by_id(volume->node->config, id))
@@ -56,6 +61,7 @@ int fs_lost_files(struct cli_node *n, const struct fs_args *a)
 	struct remote_keys keys = { 0 }, volume = { .node = n };
 	struct lost_files lf = { fs ? fs->id : 0, &keys.view, open_volume,   print_path,
 				 &volume,	  list_tier,  print_snapshot };
+	_cleanup_config_ const struct config *c = NULL;
 	DATA_REPORT(data);
 	int r;
 
@@ -64,6 +70,7 @@ int fs_lost_files(struct cli_node *n, const struct fs_args *a)
 	/* Objects that are recorded as missing may have been put back. */
 	if (!data_report_ask(n, fs, &data) && data.account.missing)
 		fs_check_objects(n, &(struct integrity){ .fs = lf.fs });
+	lf.config = c = config_ref(n->config);
 	remote_keys_init(&keys, n, lf.fs);
 	r = n->config->level < CONFIG_SPREAD_LEVEL ? 0 : lost_files_find(&lf);
 	fflush(stdout);

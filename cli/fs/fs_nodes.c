@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "cli/fs/fs.h"
-#include "cli/fs/lazy_wait.h"
+#include "cli/process/lazy_wait.h"
 #include "cli/lib/removal.h"
 #include "cli/service/state.h"
 #include "cluster/config/config_spread.h"
@@ -117,6 +117,24 @@ static void refuse_last_store(const char *verb, const struct config_node *node)
 		    "bring a drained node back with cfs drain --undo\n", verb, node->name);
 }
 
+/* The node's slots would wait for ever for another node. */
+static bool leaves_nodes_for_codes(const char *verb, const struct config *c, const struct config_node *node)
+{
+	char code[CODE_TEXT_LEN];
+
+	for (struct stripe set = { 0 }; node->use == NODE_STORES && config_stripe_next(c, &set);) {
+		for (const struct config_fs *fs = c->fs; set.width >= config_nr_stores(c) && fs < c->fs + c->nr_fs; fs++) {
+			if (fs->storage[STORAGE_CODE] == CODE_AUTO || !config_fs_keeps_stripe(c, fs, &set))
+				continue;
+			print_error("cfs %s: filesystem %s has code=%s, which needs %u nodes that store files, and %zu would be left without %s: "
+				    "join another node, or give it a smaller code. For a short repair, just stop the node\n",
+				    verb, fs->name, code_name(set.code, code), set.width, config_nr_stores(c) - 1, node->name);
+			return false;
+		}
+	}
+	return true;
+}
+
 int fs_use_node(const char *verb, struct cli_node *n, const char *name, enum node_use use, bool no_wait, uint64_t limit_s)
 {
 	const struct config_node *node = cli_node_find(verb, n, name);
@@ -132,6 +150,8 @@ int fs_use_node(const char *verb, struct cli_node *n, const char *name, enum nod
 		if (!nr_copies_on(n->config, id))
 			return 0;
 	}
+	if (use != NODE_STORES && node->state == NODE_UP && !leaves_nodes_for_codes(verb, n->config, node))
+		return 1;
 	r = cli_order(n, CMD_node_set_use, &(struct cmd_node_set_use){ id, (uint8_t)use });
 	if (r == -ENOSPC)
 		refuse_last_store(verb, node);
@@ -158,6 +178,8 @@ int fs_check_drain(const struct cli_node *n, const struct config_node *node)
 		refuse_last_store("drain", node);
 		return 1;
 	}
+	if (node->state == NODE_UP && !leaves_nodes_for_codes("drain", n->config, node))
+		return 1;
 	tell_of_fewer_replicas(n->config, node, config_nr_stores(n->config) - (node->use == NODE_STORES), "would continue");
 	printf("%s: a drain would move away its replicas (%zu); nothing is changed\n", node->name, nr_copies_on(n->config, node->id));
 	return 0;
@@ -230,11 +252,12 @@ static bool may_give_up(const struct cli_node *n, const struct fs_args *a, const
 		if (!config_fs_is_member(fs, node->id))
 			continue;
 		nr_volumes += fs->is_data;
-		if (fs->is_data && !config_fs_in_sync(fs, node->id))
+		if (fs->is_data && (!config_fs_in_sync(fs, node->id) || config_shard_is_spare(n->config, fs))) {
 			nr_safe++;
-		else
-			possible &= tell_cost(n, fs, node);
-		if (fs->is_data && config_fs_in_sync(fs, node->id))
+			continue;
+		}
+		possible &= tell_cost(n, fs, node);
+		if (fs->is_data)
 			fs_data_print_users(n, &data, fs);
 	}
 	if (nr_volumes)
@@ -246,8 +269,7 @@ static bool may_give_up(const struct cli_node *n, const struct fs_args *a, const
 
 static bool waits_for_node(const struct placement *p, const struct config_fs *fs, const void *node)
 {
-	(void)p;
-	return config_fs_in_sync(fs, *(const uint32_t *)node);
+	return config_fs_in_sync(fs, *(const uint32_t *)node) && !config_shard_is_spare(p->c, fs);
 }
 
 int fs_give_up(struct cli_node *n, const struct fs_args *a)

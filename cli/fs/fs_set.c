@@ -6,6 +6,7 @@
 
 #include "cli/fs/fs.h"
 #include "cli/fs/fs_spread.h"
+#include "cli/fs/fs_storage.h"
 #include "cli/lib/spread_mode.h"
 #include "cli/lib/units.h"
 #include "cli/tier/tier.h"
@@ -125,12 +126,13 @@ static bool parse_cold_after(const char *text, uint64_t *ret_s)
 /* ---- all ---- */
 
 /* The settings take effect in this order, however they are typed: the rate before the copying that it limits. */
-enum { SET_RATE, SET_ACK, SET_SPREAD_AFTER, SET_COPIES, SET_SPREAD, SET_TIER, SET_COLD_AFTER, NR_SETTINGS };
+enum { SET_RATE, SET_ACK, SET_SPREAD_AFTER, SET_COPIES, SET_SPREAD, SET_TIER, SET_COLD_AFTER, SET_STORAGE,
+       NR_SETTINGS = SET_STORAGE + NR_STORAGE_SETTINGS };
 
 static const struct setting {
 	const char *prefix;
 	bool (*parse)(const char *text, uint64_t *ret_value);
-	int (*set)(struct cli_node *n, const struct fs_args *a, uint32_t id, uint64_t value); /* 0 or -errno; the last two share one order */
+	int (*set)(struct cli_node *n, const struct fs_args *a, uint32_t id, uint64_t value); /* 0 or -errno; NULL: send_orders() does it */
 } settings[NR_SETTINGS] = {
 	[SET_RATE] = { "rate=", parse_rate, set_rate },
 	[SET_ACK] = { "ack=", parse_ack, set_ack },
@@ -139,10 +141,17 @@ static const struct setting {
 	[SET_SPREAD] = { "spread=", spread_mode_parse, fs_spread_set },
 	[SET_TIER] = { "tier=", parse_tier },
 	[SET_COLD_AFTER] = { "cold-after=", parse_cold_after },
+	[SET_STORAGE + STORAGE_CLASS] = { "class=", fs_storage_parse_class },
+	[SET_STORAGE + STORAGE_DATA_CLASS] = { "data-class=", fs_storage_parse_class },
+	[SET_STORAGE + STORAGE_PACK] = { "pack=", fs_storage_parse_pack },
+	[SET_STORAGE + STORAGE_CODE] = { "code=", fs_storage_parse_code },
+	[SET_STORAGE + STORAGE_PACK_AFTER] = { "pack-after=", fs_spread_after_parse },
+	[SET_STORAGE + STORAGE_CODE_AFTER] = { "code-after=", fs_spread_after_parse },
 };
 
 struct change {
-	struct config_fs before;
+	struct config_fs before, after; /* The second has only copies, spread and storage changed. */
+	unsigned given_storage;
 	const char *given[NR_SETTINGS]; /* the text of the value, or NULL */
 	uint64_t values[NR_SETTINGS];
 };
@@ -150,7 +159,7 @@ struct change {
 static bool parse_setting(const char *text, struct change *c)
 {
 	for (size_t i = 0; i < NR_SETTINGS; i++) {
-		if (strncmp(text, settings[i].prefix, strlen(settings[i].prefix)))
+		if (!settings[i].prefix || strncmp(text, settings[i].prefix, strlen(settings[i].prefix)))
 			continue;
 		c->given[i] = text + strlen(settings[i].prefix);
 		return settings[i].parse(c->given[i], &c->values[i]);
@@ -166,6 +175,22 @@ bool fs_setting_is_good(const char *text)
 static bool concerns_tier(const struct change *c)
 {
 	return c->given[SET_TIER] || c->given[SET_COLD_AFTER];
+}
+
+static bool check_storage(const struct config *config, struct change *c)
+{
+	c->after = c->before;
+	if (c->given[SET_COPIES])
+		c->after.copies = (uint8_t)c->values[SET_COPIES];
+	if (c->given[SET_SPREAD])
+		c->after.spread = (uint8_t)c->values[SET_SPREAD];
+	for (unsigned i = 0; i < NR_STORAGE_SETTINGS; i++) {
+		if (!c->given[SET_STORAGE + i])
+			continue;
+		c->after.storage[i] = (uint32_t)c->values[SET_STORAGE + i];
+		c->given_storage |= 1U << i;
+	}
+	return fs_storage_check(config, &c->after, c->given_storage);
 }
 
 /* Finds the tier. A setting that cannot work is refused before any other takes effect. */
@@ -188,13 +213,13 @@ static bool check_change(const struct config *config, struct change *c)
 		print_error("cfs fs: cold-after needs a tier: add tier=NAME\n");
 		return false;
 	}
-	return true;
+	return check_storage(config, c);
 }
 
 static int send_orders(struct cli_node *n, const struct fs_args *a, const struct change *c)
 {
 	const struct cmd_fs_set_tier tier = { c->before.id, (uint32_t)c->values[SET_TIER], (uint32_t)c->values[SET_COLD_AFTER] };
-	int r = 0;
+	int r = fs_storage_set(n, &c->after, c->given_storage);
 
 	for (size_t i = 0; !r && i < NR_SETTINGS; i++)
 		if (c->given[i] && settings[i].set)
@@ -211,6 +236,10 @@ static bool lacks_change(const struct placement *p, const struct config_fs *fs, 
 	(void)p;
 	if (fs->id != c->before.id)
 		return false;
+	for (unsigned i = 0; i < NR_STORAGE_SETTINGS; i++)
+		if (c->given_storage >> i & 1 && fs->storage[i] != c->after.storage[i] &&
+		    (i > STORAGE_DATA_CLASS || c->after.storage[i] != CLASS_AUTO))
+			return true;
 	return (c->given[SET_COPIES] && fs->copies != v[SET_COPIES]) || (c->given[SET_TIER] && fs->tier != v[SET_TIER]) ||
 	       (v[SET_COLD_AFTER] && fs->cold_after_s != v[SET_COLD_AFTER]) ||
 	       (c->given[SET_SPREAD] && fs->spread != v[SET_SPREAD] && (v[SET_SPREAD] != SPREAD_AUTO || fs->spread != SPREAD_ON));
@@ -229,6 +258,7 @@ static void tell_effects(const struct cli_node *n, const struct change *c)
 		tier_print_effect(n->config, fs);
 	if (c->before.cold_after_s && !fs->tier)
 		printf("%s: cold-after=%s is removed with the tier\n", fs->name, units_time(c->before.cold_after_s, time));
+	fs_storage_tell(n->config, fs, c->given_storage);
 	fflush(stdout);
 	if (c->given[SET_SPREAD] || fs->copies != c->before.copies)
 		fs_spread_check_copies(fs);
@@ -258,9 +288,12 @@ int fs_set(struct cli_node *n, const struct fs_args *a)
 	tell_effects(n, &c);
 	if (c.given[SET_ACK] && confirm_ack(n, a, c.before.id, c.values[SET_ACK]))
 		return 1;
-	if (a->no_wait || !(c.given[SET_COPIES] || c.given[SET_SPREAD] || c.given[SET_TIER]))
+	if (a->no_wait || !(c.given[SET_COPIES] || c.given[SET_SPREAD] || c.given[SET_TIER] || c.given_storage))
 		return 0;
 	if (c.given[SET_COPIES])
 		fs_wait_settled(n, c.before.id);
-	return fs_data_wait(n, c.before.id, c.given[SET_COPIES]);
+	r = fs_data_wait(n, c.before.id, c.given[SET_COPIES]);
+	if (!r && (c.given[SET_STORAGE + STORAGE_CLASS] || c.given[SET_STORAGE + STORAGE_DATA_CLASS]))
+		r = fs_storage_await_classes(n, c.before.id);
+	return r;
 }

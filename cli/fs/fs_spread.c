@@ -25,7 +25,7 @@ static void print_progress(const struct config_fs *fs, const struct data_report 
 	if (a->volumes.bytes || fs->spread == SPREAD_ON)
 		printf("; %s on data volumes", units_size(a->volumes.bytes, size));
 	if (a->volumes.leaving && fs->spread == SPREAD_ON)
-		printf(", of which %s still has another number of replicas",
+		printf(", of which %s is still stored by former settings",
 		       units_size(a->volumes.leaving, size));
 	else if (a->volumes.leaving)
 		printf(", returning");
@@ -52,7 +52,7 @@ static void print_state(const struct config *c, const struct config_fs *fs,
 	else if (fs->spread == SPREAD_AUTO)
 		printf(": off, because %s",
 		       fs->chosen ? "its nodes were chosen" : "it has one replica");
-	if (fs->spread == SPREAD_ON && !config_nr_volumes(c, fs->copies))
+	if (fs->spread == SPREAD_ON && !config_nr_volumes(c, config_fs_pool(fs)))
 		printf("; waits for %u nodes that are up and have space: free 100 MiB or add a "
 		       "disk on a full one",
 		       fs->copies);
@@ -139,7 +139,7 @@ static bool has_volumes(const struct config *c, const struct config_fs *fs)
 		if (config_fs_spreads_to(fs, &c->fs[i]) &&
 		    c->fs[i].nr_in_sync < MIN(c->fs[i].nr_members, fs->copies))
 			return false;
-	return fs->spread != SPREAD_ON || config_nr_volumes(c, fs->copies);
+	return fs->spread != SPREAD_ON || config_nr_volumes(c, config_fs_pool(fs));
 }
 
 void fs_spread_await_volumes(struct cli_node *n, uint32_t id)

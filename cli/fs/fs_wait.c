@@ -62,7 +62,9 @@ static void describe_unsettled(const struct cli_node *n, const struct usages *al
 
 	for (size_t i = 0; i < fs->nr_members; i++)
 		staying += !config_fs_is_leaving(n->config, fs, fs->members[i]);
-	if (!node_is_up(n->config, fs->server))
+	if (fs->stripe && !node_is_up(n->config, fs->server))
+		snprintf(text, FS_LINE_MAX, "waits for %s, which is down, or for a node that can take its slot", fs_node_name(n, fs->server));
+	else if (!node_is_up(n->config, fs->server))
 		snprintf(text, FS_LINE_MAX, "waits for its server %s, which is down", fs_node_name(n, fs->server));
 	else if (awaited && !node_is_up(n->config, awaited) && !fs->want && staying == fs->nr_members)
 		snprintf(text, FS_LINE_MAX, "continues without its replica on %s, which is down", fs_node_name(n, awaited));

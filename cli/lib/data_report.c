@@ -136,6 +136,18 @@ void data_reports_release(struct data_reports *reports)
 	free(reports->v);
 }
 
+const char *data_report_faults(const struct data_account *a, char text[DATA_FAULTS_LEN])
+{
+	if (a->coded_faults < 1)
+		snprintf(text, DATA_FAULTS_LEN, "%s",
+			 a->coded_faults ? "it cannot all be read" :
+					   "it survives NO further fault");
+	else
+		snprintf(text, DATA_FAULTS_LEN, "it survives %d more fault%s", a->coded_faults,
+			 a->coded_faults == 1 ? "" : "s");
+	return text;
+}
+
 /* ---- JSON ---- */
 
 /* A cluster can have thousands of data volumes, so they are summed up by their replicas. */
@@ -174,9 +186,11 @@ json_t *data_report_json(const struct config *c, const struct data_report *repor
 	if (!report || report->err)
 		return json_null();
 	a = &report->account;
-	return json_pack("{si si so so sI sI sI}", "own_replicas", (int)a->own_replicas,
+	return json_pack("{si si so so sI sI sI sI so}", "own_replicas", (int)a->own_replicas,
 			 "fewest_replicas", (int)a->fewest_replicas, "volumes", volumes_json(a),
 			 "tiers", tiers_json(c, a), "under_replicated",
-			 (json_int_t)data_account_below(a, report->due), "to_move",
-			 (json_int_t)data_account_leaving(a), "missing", (json_int_t)a->missing);
+			 (json_int_t)data_account_lacking(a, report->due), "to_move",
+			 (json_int_t)data_account_leaving(a), "missing", (json_int_t)a->missing,
+			 "coded", (json_int_t)a->coded, "coded_faults",
+			 a->coded ? json_integer(a->coded_faults) : json_null());
 }

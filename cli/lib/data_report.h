@@ -38,6 +38,10 @@ int data_reports_ask(const struct cli_node *n, const struct config *c, const int
 void data_report_release(struct data_report *report);
 void data_reports_release(struct data_reports *reports);
 
+enum { DATA_FAULTS_LEN = 48 };
+/* What the worst of the coded data survives, as a clause that begins with "it". Returns TEXT. */
+const char *data_report_faults(const struct data_account *a, char text[DATA_FAULTS_LEN]);
+
 /* The field "data" of cfs-fs(1). It is null if REPORT is NULL or has an error. */
 json_t *data_report_json(const struct config *c, const struct data_report *report);
 

@@ -8,6 +8,7 @@
 
 #include "cli/lib/reach.h"
 #include "cluster/config/junction.h"
+#include "cluster/config/config_stripe.h"
 #include "common/cleanup.h"
 #include "fs/snapshot/table.h"
 
@@ -208,6 +209,7 @@ static void prepare(const struct asking *a, struct integrity *it)
 	node = config_node_by_id(a->config, fs->server);
 	it->err = obstacle(a, node) ?: -ETIMEDOUT;
 	it->is_data = fs->is_data;
+	it->place = config_volume_place(fs);
 	snprintf(it->name, sizeof(it->name), "%s", fs->name);
 	snprintf(it->server, sizeof(it->server), "%s", node ? node->name : "");
 	for (size_t i = 0; i < fs->nr_members; i++) {

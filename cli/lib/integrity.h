@@ -50,6 +50,7 @@ struct integrity {
 	uint32_t fs; /* 0: integrity_ask() passes this entry over */
 	char name[CONFIG_NAME_MAX];
 	bool is_data;
+	uint32_t place; /* of a data volume's objects */
 	bool has_damaged_volume,
 		has_unchecked_volume; /* among those that it uses; set by cfs scrub */
 	uint64_t missing; /* bytes; the caller copies them from the account (data_report.h) */

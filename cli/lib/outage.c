@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/lib/lookup.h"
+#include "cluster/config/config_stripe.h"
 
 #define SAY(text, ...) snprintf(text, sizeof(text), __VA_ARGS__)
 
@@ -41,6 +42,13 @@ static void explain_away(const struct config *c, const struct config_fs *fs, con
 
 	for (size_t i = 0; i < fs->nr_in_sync; i++)
 		nr_up += node_is_up(c, fs->in_sync[i]);
+	if (fs->stripe) {
+		SAY(o->reason,
+		    "it is on %s, which is down, and its stripe set has too few other slots", away);
+		SAY(o->remedy,
+		    "Start cfsd on %s, or on other nodes of the set: see cfs fs volumes.", away);
+		return;
+	}
 	if (fs->nr_members == 1) {
 		SAY(o->reason, "its only replica is on %s, which is down", away);
 		SAY(o->remedy,
@@ -87,6 +95,8 @@ bool outage_find(const struct config *c, const struct config_fs *fs, enum servin
 	struct outage *o = ret_outage;
 
 	if (!fs->copies || (node_is_up(c, fs->server) && serving != SERVING_NO))
+		return false;
+	if (config_shard_is_spare(c, fs))
 		return false;
 	/* First, because giving up a node that is down would not help. */
 	if (barred) {

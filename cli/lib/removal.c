@@ -10,6 +10,7 @@
 
 #include "cli/lib/ask.h"
 #include "cli/lib/reach.h"
+#include "cluster/config/config_stripe.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/input.h"
@@ -22,7 +23,7 @@ static void print_filesystems(const struct config *c, uint32_t id, bool last)
 	for (size_t i = 0; i < c->nr_fs; i++) {
 		const struct config_fs *fs = &c->fs[i];
 
-		if ((fs->server == id || config_fs_in_sync(fs, id)) && (!last || fs->nr_in_sync <= 1))
+		if (!config_shard_is_spare(c, fs) && (fs->server == id || config_fs_in_sync(fs, id)) && (!last || fs->nr_in_sync <= 1))
 			print_error(" %s", fs->name);
 	}
 }

@@ -243,17 +243,19 @@ static void write_filesystems(struct writer *w)
 			       node_name_or(w->s->config, fs->server, ""));
 }
 
-enum data_metric { ON_VOLUMES, IN_TIERS, UNDER_REPLICATED, TO_MOVE, MISSING };
+enum data_metric { ON_VOLUMES, IN_TIERS, UNDER_REPLICATED, TO_MOVE, MISSING, CODED };
 
 static const char *const data_metrics[][2] = {
 	[ON_VOLUMES] = { "cfs_filesystem_spread_bytes", "Data on data volumes." },
 	[IN_TIERS] = { "cfs_filesystem_tier_bytes", "Data in tiers." },
 	[UNDER_REPLICATED] = { "cfs_filesystem_under_replicated_bytes",
-			       "Spread data with fewer replicas than wanted." },
+			       "Spread data with fewer replicas or shards than wanted." },
 	[TO_MOVE] = { "cfs_filesystem_to_move_bytes",
 		      "Data that has to move because a setting has changed." },
 	[MISSING] = { "cfs_filesystem_missing_bytes",
 		      "Data that its data volume or tier no longer has." },
+	[CODED] = { "cfs_filesystem_coded_bytes",
+		    "The part of the spread data that is erasure-coded." },
 };
 
 static void write_data(struct writer *w)
@@ -266,9 +268,10 @@ static void write_data(struct writer *w)
 			const uint64_t values[] = {
 				[ON_VOLUMES] = d->account.volumes.bytes,
 				[IN_TIERS] = d->account.tiers.bytes,
-				[UNDER_REPLICATED] = data_account_below(&d->account, d->due),
+				[UNDER_REPLICATED] = data_account_lacking(&d->account, d->due),
 				[TO_MOVE] = data_account_leaving(&d->account),
 				[MISSING] = d->account.missing,
+				[CODED] = d->account.coded,
 			};
 
 			if (fs->copies && !fs->is_data && !d->err)

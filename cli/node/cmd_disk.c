@@ -12,14 +12,17 @@
 #include "cli/lib/integrity.h"
 #include "cli/lib/published.h"
 #include "cli/status/disks.h"
+#include "cluster/config/config_storage.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
+#include "common/input.h"
 #include "wire/disks.h"
 
 enum { ASK_MS = 5000, CHANGE_MS = 60000, OBSTACLE_LOOKS = 3000 / BAR_INTERVAL_MS };
 
 struct disk_args {
 	const char *subcommand, *dir, *node;
+	enum disk_class disk_class;
 	bool json, no_wait, gives_up;
 };
 
@@ -90,8 +93,10 @@ static json_t *ask(struct target *t, enum disk_action action)
 	}
 	if (*rep->refusal) {
 		print_error("cfs disk: cannot %s %s on %s: %s\n",
-			    action == DISK_ADD ? "add" : "remove", ESCAPED_PATH(t->dir),
-			    t->node->name, rep->refusal);
+			    action == DISK_ADD	   ? "add" :
+			    action >= DISK_SET_SSD ? "change" :
+						     "remove",
+			    ESCAPED_PATH(t->dir), t->node->name, rep->refusal);
 		return NULL;
 	}
 	if (*rep->dir)
@@ -198,6 +203,27 @@ static void tell_given_up(const struct target *t, const json_t *disk)
 	}
 }
 
+static void tell_class(const struct target *t, const json_t *disk)
+{
+	if (*field_text(disk, "class"))
+		printf("%s on %s has class=%s%s\n", ESCAPED_PATH(t->dir), t->node->name,
+		       field_text(disk, "class"),
+		       json_is_true(json_object_get(disk, "class_guessed")) ?
+			       ", which is a guess: confirm or correct it with cfs disk set" :
+			       "");
+}
+
+static int set_class(struct target *t, const struct disk_args *a)
+{
+	json_auto_t *disks = set_dir(t, a->dir) ?
+				     ask(t,
+					 a->disk_class == CLASS_SSD ? DISK_SET_SSD : DISK_SET_HDD) :
+				     NULL;
+
+	tell_class(t, find(disks, t->dir));
+	return !disks;
+}
+
 static int change(struct target *t, const struct disk_args *a)
 {
 	const bool adds = !strcmp(a->subcommand, "add");
@@ -212,6 +238,8 @@ static int change(struct target *t, const struct disk_args *a)
 		return wait_until_empty(t);
 	printf("%s on %s %s\n", ESCAPED_PATH(t->dir), t->node->name,
 	       adds ? "takes replicas" : "is being emptied: see cfs disk list");
+	if (adds && t->cli->config->level >= CONFIG_STORAGE_LEVEL)
+		tell_class(t, find(disks, t->dir));
 	return 0;
 }
 
@@ -220,6 +248,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 {
 	struct disk_args *a = state->input;
 	const bool lacks_dir = a->subcommand && strcmp(a->subcommand, "list") != 0 && !a->dir;
+	const bool lacks_class = a->dir && !strcmp(a->subcommand, "set") && !a->disk_class;
 
 	if (key == ARGP_KEY_ARG && !a->subcommand)
 		a->subcommand = arg;
@@ -227,6 +256,12 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		a->dir = arg;
 	else if ((key == ARGP_KEY_END || key == ARGP_KEY_ARG) && lacks_dir)
 		argp_error(state, "the directory is missing");
+	else if (key == ARGP_KEY_ARG && lacks_class && input_is(input_of(arg), "class=ssd"))
+		a->disk_class = CLASS_SSD;
+	else if (key == ARGP_KEY_ARG && lacks_class && input_is(input_of(arg), "class=hdd"))
+		a->disk_class = CLASS_HDD;
+	else if ((key == ARGP_KEY_END || key == ARGP_KEY_ARG) && lacks_class)
+		argp_error(state, "give class=ssd or class=hdd after the directory");
 	else
 		return ARGP_ERR_UNKNOWN;
 	return 0;
@@ -264,5 +299,7 @@ int cmd_disk(int argc, char **argv)
 		t.node = cli_node_find("disk", &n, a.node ?: self);
 	if (!t.node)
 		return 1;
+	if (a.disk_class)
+		return set_class(&t, &a);
 	return a.dir ? change(&t, &a) : list(&n, a.node ? t.node->name : NULL, a.json);
 }

@@ -8,6 +8,7 @@
 #include "backup/lost_files.h"
 #include "cluster/config/config_recover.h"
 #include "cluster/config/config_tier.h"
+#include "cluster/config/config_stripe.h"
 #include "cluster/identity/recovery.h"
 #include "common/escape.h"
 
@@ -115,7 +116,8 @@ static void print_path(void *ctx, const char *path)
 static void print_lost_files(const struct recover_plan *plan, const struct config_fs *fs)
 {
 	struct local_volume volume = { plan };
-	struct lost_files lf = { fs->id, NULL, open_volume, print_path, &volume };
+	struct lost_files lf = { fs->id,     NULL,    open_volume,
+				 print_path, &volume, .config = plan->recovered };
 	struct store_readonly replica = { 0 };
 	int r = replica_open("recover", plan->node.state_dir, fs->id, &replica);
 
@@ -146,11 +148,15 @@ static void print_volumes(const struct recover_plan *plan)
 			continue;
 		if (!nr++)
 			printf("\nThese data volumes hold parts of spread files:\n");
-		printf("  fs/%u: %s here; it was in sync on %s\n", fs->id,
+		printf("  fs/%u: %s here; it was in sync on %s", fs->id,
 		       !is_usable ? replica_state_name(plan->replicas[i]) :
 		       config_fs_is_member(fs, plan->node.id.id) ? "stale" :
 								   "a copy",
 		       replica_holders(old, fs, holders));
+		if (fs->stripe)
+			printf(" (any %u volumes of stripe set %u are enough)",
+			       CODE_K(fs->storage[STORAGE_CODE]), fs->stripe & ~PLACE_STRIPE);
+		putchar('\n');
 	}
 	if (nr)
 		printf("What is not here is LOST. To keep it, first stop cfsd on such a node, and "

@@ -15,6 +15,10 @@ bool disks_ask_has_failed(const struct cli_node *n, uint32_t node, const char *f
 
 /* disks_show.c */
 void disks_print_table(const json_t *disks);
+/* The replicas that lie on another class of disk than they should. COUNTS may be NULL. */
+size_t disks_count_misplaced(const json_t *disks, const struct config *c,
+			     bool (*counts)(const struct config_fs *fs, const void *ctx),
+			     const void *ctx);
 /* A paragraph for each disk that needs the administrator. */
 void disks_print_problems(const json_t *disks);
 /* For the failed disk at that INDEX, as a sentence. */

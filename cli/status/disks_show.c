@@ -3,23 +3,33 @@
 
 #include "cli/lib/units.h"
 #include "cli/status/disks.h"
+#include "cluster/config/config_storage.h"
 #include "common/disk/filling.h"
 #include "common/escape.h"
 
-#define ROW "%-16s %-20s %-8s %9s %9s "
+#define ROW "%-16s %-20s %-8s %9s %9s  %-5s"
+
+static const char *class_of(const json_t *disk, char ret_text[8])
+{
+	snprintf(ret_text, 8, "%.3s%s",
+		 *field_text(disk, "class") ? field_text(disk, "class") : "-",
+		 json_is_true(json_object_get(disk, "class_guessed")) ? "?" : "");
+	return ret_text;
+}
 
 static void print_row(const json_t *disk)
 {
 	const json_t *replicas = json_object_get(disk, "replicas"), *name;
 	const json_t *moving = json_object_get(disk, "moving");
 	const bool is_known = field_count(disk, "size");
-	char size[UNITS_LEN], left[UNITS_LEN];
+	char size[UNITS_LEN], left[UNITS_LEN], disk_class[8];
 	size_t i, nr_volumes = 0;
 
 	printf(ROW, field_text(disk, "node"), ESCAPED_PATH(field_text(disk, "dir")),
 	       *field_text(disk, "error") ? "failed" : field_text(disk, "state"),
 	       is_known ? units_size(field_count(disk, "size"), size) : "-",
-	       is_known ? units_size(field_count(disk, "free"), left) : "-");
+	       is_known ? units_size(field_count(disk, "free"), left) : "-",
+	       class_of(disk, disk_class));
 	json_array_foreach(replicas, i, name) {
 		if (*(json_string_value(name) ?: "") == '.')
 			nr_volumes++;
@@ -38,7 +48,7 @@ static void print_row(const json_t *disk)
 
 void disks_print_table(const json_t *disks)
 {
-	printf(ROW " REPLICAS\n", "NODE", "DISK", "STATE", "SIZE", "FREE");
+	printf(ROW " REPLICAS\n", "NODE", "DISK", "STATE", "SIZE", "FREE", "CLASS");
 	for (size_t i = 0; i < json_array_size(disks); i++)
 		print_row(json_array_get(disks, i));
 }
@@ -59,6 +69,26 @@ void disks_print_problems(const json_t *disks)
 			printf("\nThe disk %s on %s waits, because %s.\n", dir, node,
 			       field_text(disk, "obstacle"));
 	}
+}
+
+size_t disks_count_misplaced(const json_t *disks, const struct config *c,
+			     bool (*counts)(const struct config_fs *fs, const void *ctx),
+			     const void *ctx)
+{
+	const json_t *disk, *name;
+	size_t i, k, nr = 0;
+
+	json_array_foreach(disks, i, disk) {
+		json_array_foreach(json_object_get(disk, "replicas"), k, name) {
+			const struct config_fs *fs = config_fs_by_name(c, json_string_value(name) ?:
+										  "");
+
+			nr += fs && config_fs_class(fs) && *field_text(disk, "class") &&
+			      !field_is(disk, "class", disk_class_name(config_fs_class(fs))) &&
+			      (!counts || counts(fs, ctx));
+		}
+	}
+	return nr;
 }
 
 /* A node lists its state directory first. */

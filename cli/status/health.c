@@ -278,7 +278,7 @@ int health_judge(const struct config *c, const struct health_map *map,
 	}
 	nr_voters = nr;
 	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++) {
-		uint32_t node = last_replica(c, map, fs);
+		uint32_t node = fs->stripe ? 0 : last_replica(c, map, fs);
 
 		if (node)
 			risks[nr++] = fs_risk(c, map, fs, node);

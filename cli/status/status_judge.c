@@ -192,6 +192,24 @@ static void judge_spreading(struct status *s)
 	}
 }
 
+/* Shard volumes are judged by what they hold, since each alone may be away. */
+static void judge_coding(struct status *s)
+{
+	for (size_t i = 0; i < s->data.nr; i++) {
+		const struct data_account *a = &s->data.v[i].account;
+		char size[UNITS_LEN], faults[DATA_FAULTS_LEN];
+
+		if (a->short_of_shards)
+			report(s, a->coded_faults < 0 ? STATUS_DOWN : STATUS_DEGRADED, "shards",
+			       json_string(
+				       "Bring back the missing nodes or disks, or join a node. CFS "
+				       "then rebuilds the shards: see cfs fs volumes."),
+			       "filesystem %s has %s of coded data that lacks shards: %s",
+			       s->config->fs[i].name, units_size(a->short_of_shards, size),
+			       data_report_faults(a, faults));
+	}
+}
+
 static void judge_missing(struct status *s)
 {
 	for (size_t i = 0; i < s->data.nr; i++) {
@@ -239,7 +257,7 @@ static void judge_replicas(struct status *s)
 		const struct config_fs *fs = &s->config->fs[i];
 		size_t ready = replicas_ready(s->config, fs), due = replicas_due(s->config, fs);
 
-		if (!fs->copies || !status_fs_is_served(s, i))
+		if (!fs->copies || !status_fs_is_served(s, i) || (fs->stripe && !ready))
 			continue;
 		if (ready < due)
 			report_fs(s, STATUS_DEGRADED, "replicas",
@@ -413,6 +431,7 @@ void status_judge(struct status *s)
 	judge_disks(s);
 	judge_tiers(s);
 	judge_spreading(s);
+	judge_coding(s);
 	judge_schedules(s);
 	if (s->quorum)
 		judge_replicas(s);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "cli/lib/lookup.h"
+#include "cli/status/disks.h"
 #include "cli/status/status.h"
 #include "cluster/config/config_spread.h"
 
@@ -25,7 +26,8 @@ static bool lacks_space(const struct status *s, const struct config_fs *fs)
 	for (const struct config_node *n = c->nodes; n < c->nodes + c->nr_nodes; n++) {
 		if (n->state != NODE_UP || n->use != NODE_STORES || config_fs_is_member(fs, n->id))
 			continue;
-		if (fs->is_data && u ? usages_has_room(&s->usages, n, u->bytes) : !n->disk_full)
+		if (fs->is_data && u ? usages_has_room(&s->usages, n, CLASS_ANY, u->bytes) :
+				       !n->disk_full)
 			return false;
 		has_node = true;
 	}
@@ -63,11 +65,21 @@ static void print_spreading(const struct config *c)
 	}
 	for (const struct config_fs *fs = c->fs; nr_full && nr_free && fs < c->fs + c->nr_fs; fs++)
 		if (fs->spread == SPREAD_ON && nr_free < fs->copies &&
-		    !config_nr_volumes(c, fs->copies))
+		    !config_nr_volumes(c, config_fs_pool(fs)))
 			printf("\nNO SPACE TO SPREAD: filesystem %s needs %u nodes that are not "
 			       "full. "
 			       "Free 100 MiB on the full ones, and it will use the others too.\n",
 			       fs->name, fs->copies);
+}
+
+static void print_classes(const struct status *s)
+{
+	const size_t nr = disks_count_misplaced(s->disks, s->config, NULL, NULL);
+
+	if (nr)
+		printf("\nWRONG CLASS: %zu replicas lie on another class of disk than is set. CFS "
+		       "relocates them when a disk of their class has space: see cfs disk list.\n",
+		       nr);
 }
 
 void status_print_space(const struct status *s)
@@ -76,4 +88,5 @@ void status_print_space(const struct status *s)
 		return;
 	print_rebuilds(s);
 	print_spreading(s->config);
+	print_classes(s);
 }

@@ -5,8 +5,27 @@
 #include <sys/param.h>
 
 #include "cli/lib/lookup.h"
+#include "cli/lib/units.h"
 #include "cli/status/status.h"
 #include "cluster/config/config_spread.h"
+
+static void print_coded(const struct status *s)
+{
+	char size[UNITS_LEN], faults[DATA_FAULTS_LEN];
+	size_t nr_crowded = 0;
+
+	for (size_t i = 0; i < s->data.nr; i++)
+		if (s->data.v[i].account.coded)
+			printf("coded data of %s: %s; %s\n", s->config->fs[i].name,
+			       units_size(s->data.v[i].account.coded, size),
+			       data_report_faults(&s->data.v[i].account, faults));
+	for (struct stripe set = { 0 }; config_stripe_next(s->config, &set);)
+		nr_crowded += config_stripe_rack_share(s->config, &set) > CODE_M(set.code);
+	if (nr_crowded)
+		printf("WARNING: %zu stripe sets would not survive the failure of a rack. Put the "
+		       "nodes into more racks, or choose a code with more parity shards.\n",
+		       nr_crowded);
+}
 
 void status_print_volumes(const struct status *s)
 {
@@ -17,7 +36,7 @@ void status_print_volumes(const struct status *s)
 		if (!fs->is_data)
 			continue;
 		nr++;
-		nr_short += replicas_ready(c, fs) < replicas_due(c, fs);
+		nr_short += replicas_ready(c, fs) < replicas_due(c, fs) || fs->lacks_shards;
 		nr_moving += fs->nr_members > fs->copies;
 	}
 	if (!nr)
@@ -30,6 +49,7 @@ void status_print_volumes(const struct status *s)
 	if (nr_moving)
 		printf("; moving: %zu", nr_moving);
 	printf(" (cfs fs volumes lists them)\n");
+	print_coded(s);
 }
 
 void status_print_volume_scrubs(const struct status *s)

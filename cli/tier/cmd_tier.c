@@ -17,6 +17,8 @@ enum {
 	OPT_GRACE,
 	OPT_DEFAULT,
 	OPT_NO_DEFAULT,
+	OPT_COMPRESS,
+	OPT_NO_COMPRESS,
 	OPT_CLAIM,
 	OPT_FORCE,
 	OPT_NO_WAIT,
@@ -31,7 +33,7 @@ static void check(const struct tier_args *a, const struct argp_state *state)
 {
 	const bool has_setting = a->endpoint || a->region || a->virtual_host || a->credentials ||
 				 a->cold_after_s || a->has_grace || a->is_default ||
-				 a->no_default || a->claim;
+				 a->no_default || a->compress || a->no_compress || a->claim;
 
 	if (!is(a, "list") && !a->name)
 		argp_error(state, "the tier's name is missing");
@@ -41,6 +43,8 @@ static void check(const struct tier_args *a, const struct argp_state *state)
 		argp_error(state, "give an option that says what to change");
 	if (a->is_default && a->no_default)
 		argp_error(state, "give either --default or --no-default");
+	if (a->compress && a->no_compress)
+		argp_error(state, "give either --compress or --no-compress");
 }
 
 static int parse_time_or_zero(const char *text, uint64_t *ret_s)
@@ -102,6 +106,10 @@ int cmd_tier(int argc, char **argv)
 		  .flag = &a.is_default },
 		{ "no-default", OPT_NO_DEFAULT, NULL, 0, "Filesystems get it only by cfs fs set",
 		  .flag = &a.no_default },
+		{ "compress", OPT_COMPRESS, NULL, 0, "Compress new objects where that pays [add]",
+		  .flag = &a.compress },
+		{ "no-compress", OPT_NO_COMPRESS, NULL, 0, "Store new objects at their full size",
+		  .flag = &a.no_compress },
 		{ "claim", OPT_CLAIM, NULL, 0, "Write and delete again after a recovery or restore",
 		  .flag = &a.claim },
 		{ "force", OPT_FORCE, NULL, 0, "Delete nothing in the bucket", .flag = &a.force },

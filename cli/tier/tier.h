@@ -15,7 +15,8 @@ struct tier_args {
 	uint32_t cold_after_s; /* 0: not given */
 	uint32_t grace_s;
 	bool has_grace, yes;
-	bool virtual_host, is_default, no_default, claim, force, no_wait, json;
+	bool virtual_host, is_default, no_default, compress, no_compress, claim, force, no_wait,
+		json;
 };
 
 /* ---- tier_ask.c ---- */

@@ -35,11 +35,13 @@ static bool take_access(struct config_tier *t, const struct tier_args *a, const 
 	return !fault && accepts(config_tier_fault(t));
 }
 
-static const char *obstacle_to_grace(const struct config *c, const struct tier_args *a)
+static const char *obstacle_to_options(const struct config *c, const struct tier_args *a)
 {
-	return a->has_grace && c->level < CONFIG_GRACE_LEVEL ?
-		       "--grace needs cluster level 10: run cfs upgrade" :
-		       NULL;
+	if (c->level >= CONFIG_GRACE_LEVEL)
+		return NULL;
+	if (a->has_grace)
+		return "--grace needs cluster level 10: run cfs upgrade";
+	return a->compress ? "--compress needs cluster level 10: run cfs upgrade" : NULL;
 }
 
 static const char *obstacle_to_adding(const struct config *c, const char *name)
@@ -117,11 +119,13 @@ int tier_add(struct cli_node *n, const struct tier_args *a)
 	struct config_tier t = { .access = { .key_id = "?", .secret = "?" },
 				 .has_grace = a->has_grace,
 				 .grace_s = a->grace_s,
+				 .compresses = !a->no_compress &&
+					       n->config->level >= CONFIG_GRACE_LEVEL,
 				 .cold_after_s = a->cold_after_s,
 				 .generation = nsec_now() };
 	int r;
 
-	if (!accepts(obstacle_to_adding(n->config, a->name) ?: obstacle_to_grace(n->config, a)))
+	if (!accepts(obstacle_to_adding(n->config, a->name) ?: obstacle_to_options(n->config, a)))
 		return 1;
 	snprintf(t.name, sizeof(t.name), "%s", a->name);
 	if (!accepts(tier_input_url(&t, a->url)) || !take_access(&t, a, a->credentials ?: "-"))
@@ -213,6 +217,7 @@ static struct config_tier merge_named(struct config_tier t, const struct config_
 	memcpy(t.access.secret, keys.secret, sizeof(keys.secret));
 	t.is_default = (t.is_default || a->is_default) && !a->no_default;
 	t.is_read_only &= !a->claim;
+	t.compresses = (t.compresses || a->compress) && !a->no_compress;
 	t.generation = tested->generation;
 	t.has_grace = a->has_grace;
 	t.grace_s = a->grace_s;
@@ -259,6 +264,9 @@ static void print_changes(const struct config *before, const struct config_tier 
 		printf("%s: the grace time was %s; objects that have waited longer than the new "
 		       "one will be deleted\n",
 		       t->name, units_time(config_tier_grace_s(old), time));
+	if (a->compress || a->no_compress)
+		printf("%s: new objects are %s\n", t->name,
+		       t->compresses ? "compressed where that pays" : "not compressed");
 	if (a->is_default || a->no_default)
 		printf("%s: new filesystems %s this tier\n", t->name,
 		       t->is_default ? "use" : "do not use");
@@ -290,7 +298,7 @@ int tier_set(struct cli_node *n, const struct tier_args *a)
 	struct config_tier t;
 	int r;
 
-	if (!old || !accepts(obstacle_to_grace(n->config, a)))
+	if (!old || !accepts(obstacle_to_options(n->config, a)))
 		return 1;
 	t = *old;
 	t.is_read_only &= !a->claim;

@@ -64,13 +64,14 @@ static json_t *describe(const struct config *c, const struct config_tier *t,
 					      json_pack("{so sI}", "name", json_string(fs->name),
 							"cold_after", cold_after));
 	}
-	return json_pack("{ss ss sO? so ss ss sb sI sI sb so sI}", "name", t->name, "state",
+	return json_pack("{ss ss sO? so ss ss sb sI sI sb so sI sb}", "name", t->name, "state",
 			 state_of(t, problem), "problem", problem, "url",
 			 json_sprintf("s3://%s/%s", t->bucket, config_tier_folder(t, folder)),
 			 "endpoint", t->access.endpoint, "region", t->access.region, "default",
 			 t->is_default, "bytes", (json_int_t)u->bytes, "garbage",
 			 (json_int_t)u->garbage, "complete", !u->unknown, "filesystems",
-			 filesystems, "grace", (json_int_t)config_tier_grace_s(t));
+			 filesystems, "grace", (json_int_t)config_tier_grace_s(t), "compress",
+			 t->compresses);
 }
 
 static void print_table(const json_t *tiers)

@@ -18,7 +18,7 @@
 #include "cluster/client/config_saver.h"
 #include "cluster/client/doors.h"
 #include "cluster/client/voices.h"
-#include "cluster/config/config_feed.h"
+#include "cluster/feed/config_feed.h"
 #include "cluster/config/config_node.h"
 #include "cluster/config/tree_shape.h"
 #include "cluster/identity/state_dir.h"

@@ -16,6 +16,7 @@
 #include "cluster/config/config_rebuild.h"
 #include "cluster/config/config_service.h"
 #include "cluster/config/config_tier.h"
+#include "cluster/config/config_storage.h"
 #include "common/by_id.h"
 #include "common/bytes.h"
 
@@ -339,16 +340,18 @@ static void put_node(struct wire_writer *w, const struct config_node *n)
 	put_u8(w, n->voter);
 }
 
-enum { NODE_HAS_RACK = 0x40, NODE_HAS_OTHER_HOSTS = 0x80 };
+enum { NODE_HAS_CLASSES = 0x20, NODE_HAS_RACK = 0x40, NODE_HAS_OTHER_HOSTS = 0x80 };
 
 static void put_node_flags(struct wire_writer *w, const struct config_node *n)
 {
 	put_u8(w, (uint8_t)(n->disk_full | n->site_quorum << 1 | (*n->other_hosts ? NODE_HAS_OTHER_HOSTS : 0) |
-			    (*n->rack ? NODE_HAS_RACK : 0)));
+			    (*n->rack ? NODE_HAS_RACK : 0) | (n->classes ? NODE_HAS_CLASSES : 0)));
 	if (*n->other_hosts)
 		put_name(w, n->other_hosts);
 	if (*n->rack)
 		put_name(w, n->rack);
+	if (n->classes)
+		put_u8(w, n->classes);
 }
 
 static void put_fs(struct wire_writer *w, const struct config_fs *fs)
@@ -363,17 +366,20 @@ static void put_fs(struct wire_writer *w, const struct config_fs *fs)
 }
 
 enum { FS_ACK_COPIES = 1, FS_IS_DATA = 2, FS_HAS_SPREAD_AFTER = 4, FS_SPREAD_SHIFT = 3, FS_SPREAD_MASK = 3,
-       FS_HAS_DEPARTED = 32, FS_STALE_HAS_SYNCED = 64, FS_FLAGS_END = 128 };
+       FS_HAS_DEPARTED = 32, FS_STALE_HAS_SYNCED = 64, FS_HAS_STORAGE = 128 };
 
 static void put_fs_flags(struct wire_writer *w, const struct config_fs *fs)
 {
 	put_u8(w, (uint8_t)((fs->ack_copies ? FS_ACK_COPIES : 0) | (fs->is_data ? FS_IS_DATA : 0) |
 			    (fs->spread_after_s ? FS_HAS_SPREAD_AFTER : 0) | fs->spread << FS_SPREAD_SHIFT |
-			    (fs->nr_departed ? FS_HAS_DEPARTED : 0) | (fs->stale_has_synced ? FS_STALE_HAS_SYNCED : 0)));
+			    (fs->nr_departed ? FS_HAS_DEPARTED : 0) | (fs->stale_has_synced ? FS_STALE_HAS_SYNCED : 0) |
+			    (config_storage_is_set(fs) ? FS_HAS_STORAGE : 0)));
 	if (fs->spread_after_s)
 		put_u32(w, fs->spread_after_s);
 	if (fs->nr_departed)
 		put_ids(w, fs->departed, fs->nr_departed);
+	if (config_storage_is_set(fs))
+		config_storage_put(w, fs);
 }
 
 enum { TOKEN_USED = 1, TOKEN_HAS_USES = 2 };
@@ -457,7 +463,7 @@ static void put_optional_parts(struct wire_writer *w, const struct config *c)
  * their hashes). 8: the addresses of jobs, the services and the settings of balancing follow, up to the last that is in use.
  * 9: so do the declared jobs, and a node's other addresses and rack follow its flags.
  * The bytes of ack_copies and auto_balance have more flags, for spreading. 10: the former also has flags for
- * the departed replicas, whose list follows it.
+ * the departed replicas and the settings of storage, which follow it. A node's classes follow its rack.
  */
 int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 {
@@ -619,6 +625,11 @@ static int get_node_flags(struct wire_reader *r, unsigned level, struct config_n
 		if (get_text(r, n->rack, sizeof(n->rack)) < 0 || !*n->rack)
 			return -EBADMSG;
 	}
+	if (level >= CONFIG_STORAGE_LEVEL && flags & NODE_HAS_CLASSES) {
+		flags &= (uint8_t)~NODE_HAS_CLASSES;
+		if (wire_get_u8(r, &n->classes) < 0 || !n->classes)
+			return -EBADMSG;
+	}
 	if (flags >> 1 >= (level < SITE_QUORUM_LEVEL ? 1 : NR_SITE_QUORUM))
 		return -EBADMSG;
 	n->disk_full = flags & 1;
@@ -655,7 +666,7 @@ static int get_fs_flags(struct wire_reader *r, unsigned level, struct config_fs 
 {
 	uint8_t flags;
 
-	if (wire_get_u8(r, &flags) < 0 || flags >= (level < CONFIG_DEPARTED_LEVEL ? FS_HAS_DEPARTED : FS_FLAGS_END) ||
+	if (wire_get_u8(r, &flags) < 0 || (level < CONFIG_DEPARTED_LEVEL && flags >= FS_HAS_DEPARTED) ||
 	    (level < CONFIG_SPREAD_LEVEL && flags > FS_ACK_COPIES))
 		return -EBADMSG;
 	fs->ack_copies = flags & FS_ACK_COPIES;
@@ -665,6 +676,8 @@ static int get_fs_flags(struct wire_reader *r, unsigned level, struct config_fs 
 	if (flags & FS_HAS_SPREAD_AFTER && (wire_get_u32(r, &fs->spread_after_s) < 0 || !fs->spread_after_s))
 		return -EBADMSG;
 	if (flags & FS_HAS_DEPARTED && (get_ids(r, fs->departed, &fs->nr_departed) < 0 || !fs->nr_departed))
+		return -EBADMSG;
+	if (flags & FS_HAS_STORAGE && config_storage_get(r, fs) < 0)
 		return -EBADMSG;
 	return fs->spread > SPREAD_AUTO ? -EBADMSG : 0;
 }

@@ -80,6 +80,7 @@ struct config_node {
 	uint8_t key_state; /* config_keys.h */
 	enum node_use use;
 	char rack[CONFIG_RACK_MAX]; /* "": it shares a rack with no other node */
+	uint8_t classes; /* of its disks (storage/config_storage.h); 0: it has not told them */
 	bool is_balancing_exception; /* to balancing_is_off of the cluster (config_balance.h) */
 	/* config_job.h */
 	uint32_t nr_evictions;
@@ -91,6 +92,17 @@ struct config_node {
 enum spread_mode { SPREAD_OFF = 0, SPREAD_ON = 1, SPREAD_AUTO = 2 };
 
 enum { CONFIG_SPREAD_LEVEL = 9, CONFIG_SPREAD_AFTER_S = 600, CONFIG_COLD_AFTER_S = 30 * 86400 };
+
+/* The settings of storage/config_storage.h. Values are wire and disk format. */
+enum storage_setting {
+	STORAGE_CLASS = 0,
+	STORAGE_DATA_CLASS = 1,
+	STORAGE_PACK = 2,
+	STORAGE_CODE = 3,
+	STORAGE_PACK_AFTER = 4, /* seconds; 0: the default */
+	STORAGE_CODE_AFTER = 5,
+	NR_STORAGE_SETTINGS
+};
 
 /* One filesystem: PacificA's configuration. Changed only by compare-and-swap on epoch. */
 struct config_fs {
@@ -121,6 +133,11 @@ struct config_fs {
 	uint32_t spread_after_s; /* Data becomes objects when it has not been written for so long; 0: CONFIG_SPREAD_AFTER_S. */
 	uint32_t tier;		 /* Cold objects go there; 0: nowhere. */
 	uint32_t cold_after_s;	 /* Objects are cold when they have not been read for so long; 0: CONFIG_COLD_AFTER_S. */
+	uint32_t storage[NR_STORAGE_SETTINGS];
+	/* Of a shard volume (storage/config_stripe.h), whose `storage` has the class and the code of its set. */
+	uint32_t stripe; /* 0: it is none */
+	uint8_t slot;
+	bool lacks_shards; /* It is being filled. */
 };
 
 /* Data volumes have ids of their own and no tags: file handles and inode32.h need low ids for the other filesystems. */

@@ -13,6 +13,7 @@
 #include "cluster/config/config_keys.h"
 #include "cluster/config/config_pair.h"
 #include "cluster/config/config_service.h"
+#include "cluster/config/config_stripe.h"
 #include "cluster/config/tree_shape.h"
 #include "common/by_id.h"
 #include "common/bytes.h"
@@ -211,15 +212,20 @@ int apply_node_remove(struct config *c, const struct cmd_node_remove *cmd)
 	if (n->state != NODE_DOWN && n->state != NODE_NEVERUP)
 		return -EBUSY;
 	for (size_t i = 0; i < c->nr_fs && r != -ENOTEMPTY; i++) {
-		int why = may_lose(&c->fs[i], n->id);
+		int why = config_shard_is_spare(c, &c->fs[i]) && c->fs[i].nr_in_sync == 1 ? 0 : may_lose(&c->fs[i], n->id);
 
 		r = why ? why : r;
 	}
 	/* Its declared jobs may run until their lease has ended. */
 	if (r < 0 || n->nr_copies)
 		return r ?: -EAGAIN;
-	for (size_t i = 0; i < c->nr_fs; i++)
-		apply_take_out(&c->fs[i], n->id);
+	for (size_t i = c->nr_fs; i--;) {
+		/* The leader gives the empty slot a new volume when there is a node for it. */
+		if (c->fs[i].stripe && c->fs[i].server == n->id)
+			apply_remove_fs(c, c->fs[i].id);
+		else
+			apply_take_out(&c->fs[i], n->id);
+	}
 	/* Whoever has the machine may have kept some. */
 	for (size_t i = 0; i < c->nr_tokens; i++)
 		c->tokens[i].used = true;
@@ -280,7 +286,7 @@ int apply_node_set_disk_full(struct config *c, const struct cmd_node_set_disk_fu
 static bool is_only_member(const struct config *c, uint32_t node)
 {
 	for (size_t i = 0; i < c->nr_fs; i++)
-		if (c->fs[i].nr_members == 1 && c->fs[i].members[0] == node)
+		if (c->fs[i].nr_members == 1 && c->fs[i].members[0] == node && !config_shard_is_spare(c, &c->fs[i]))
 			return true;
 	return false;
 }

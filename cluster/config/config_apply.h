@@ -46,6 +46,10 @@ static inline int get_long_text(struct wire_reader *r, char *ret, size_t size)
 /* NEW becomes a filesystem with the next id, unless it is there already. Results: as of fs_make. */
 int apply_add_fs(struct config *c, const char *name, const char *parent, struct config_fs *new);
 /* NODE, which is not in sync, is no member any more. */
+void apply_remove_fs(struct config *c, uint32_t id);
+bool apply_has_volume_ids(const struct config *c, size_t nr);
+/* NEW has its members, its server and its settings. Returns its id, or -ENOMEM. */
+int apply_add_volume(struct config *c, struct config_fs new);
 void apply_take_out(struct config_fs *fs, uint32_t node);
 
 #endif

@@ -10,6 +10,7 @@
 #include "cluster/config/config_spread.h"
 #include "cluster/config/junction.h"
 #include "cluster/config/config_tier.h"
+#include "cluster/config/config_stripe.h"
 #include "common/array.h"
 #include "common/by_id.h"
 #include "wire/disks.h"
@@ -58,6 +59,8 @@ static int add_member(const struct config *c, struct config_fs *fs, uint32_t nod
 {
 	int r = may_store(c, node);
 
+	if (!r && !config_fs_is_member(fs, node) && config_fs_occupies(c, fs, node))
+		r = -EEXIST;
 	if (!r && fs->nr_members == CONFIG_MEMBERS_MAX && !config_fs_is_member(fs, node))
 		r = -EMLINK;
 	if (!r)
@@ -119,6 +122,7 @@ int apply_add_fs(struct config *c, const char *name, const char *parent, struct 
 	strcpy(fs->name, name);
 	strcpy(fs->parent, parent);
 	config_tier_inherit(c, fs);
+	config_storage_init(c, fs);
 	return (int)fs->id;
 }
 
@@ -140,23 +144,20 @@ int apply_fs_create(struct config *c, const struct cmd_fs_create *cmd)
 	return apply_fs_make(c, &(struct cmd_fs_make){ cmd->fs_name, cmd->parent, cmd->server, .copies = CONFIG_COPIES });
 }
 
-int apply_volume_make(struct config *c, const struct cmd_volume_make *cmd)
+bool apply_has_volume_ids(const struct config *c, size_t nr)
 {
-	struct config_fs new = { .parent = CONFIG_NO_PARENT, .epoch = 1, .nr_in_sync = 1, .copies = cmd->copies, .is_data = true }, *fs;
-	int r = 0;
+	return CONFIG_VOLUME_BASE + c->nr_volumes_made + nr < PLACE_STRIPE && config_last_fs_id(c) <= CONFIG_VOLUME_BASE;
+}
 
-	if (c->level < CONFIG_SPREAD_LEVEL)
-		return -EOPNOTSUPP;
-	if (!cmd->members.n || cmd->members.n > cmd->copies || cmd->copies > CONFIG_MEMBERS_MAX)
-		return -EINVAL;
-	if (config_nr_volumes(c, cmd->copies) != cmd->expected)
-		return -EAGAIN;
-	for (size_t i = 0; !r && i < cmd->members.n; i++)
-		r = add_member(c, &new, cmd->members.v[i]);
+int apply_add_volume(struct config *c, struct config_fs new)
+{
+	struct config_fs *fs;
+
 	new.id = CONFIG_VOLUME_BASE + c->nr_volumes_made + 1;
-	if (r < 0 || !config_nr_volumes_left(c) || new.id > INT32_MAX || config_last_fs_id(c) > CONFIG_VOLUME_BASE)
-		return r ?: -ENOSPC;
-	new.server = new.in_sync[0] = cmd->members.v[0];
+	new.epoch = new.nr_in_sync = 1;
+	new.in_sync[0] = new.server;
+	new.is_data = true;
+	strcpy(new.parent, CONFIG_NO_PARENT);
 	snprintf(new.name, sizeof(new.name), CONFIG_ALL_VOLUMES "-%u", new.id - CONFIG_VOLUME_BASE);
 	fs = config_add_fs(c, new.id);
 	if (!fs)
@@ -164,6 +165,26 @@ int apply_volume_make(struct config *c, const struct cmd_volume_make *cmd)
 	*fs = new;
 	c->nr_volumes_made++;
 	return (int)new.id;
+}
+
+int apply_volume_make(struct config *c, const struct cmd_volume_make *cmd)
+{
+	struct config_fs new = { .copies = POOL_COPIES(cmd->pool), .storage[STORAGE_CLASS] = POOL_CLASS(cmd->pool) };
+	int r = 0;
+
+	if (c->level < CONFIG_SPREAD_LEVEL)
+		return -EOPNOTSUPP;
+	if (!cmd->members.n || cmd->members.n > new.copies || new.copies > CONFIG_MEMBERS_MAX ||
+	    POOL_CLASS(cmd->pool) >= (c->level < CONFIG_STORAGE_LEVEL ? 1 : NR_CLASSES))
+		return -EINVAL;
+	if (config_nr_volumes(c, cmd->pool) != cmd->expected)
+		return -EAGAIN;
+	for (size_t i = 0; !r && i < cmd->members.n; i++)
+		r = add_member(c, &new, cmd->members.v[i]);
+	if (r < 0 || !config_nr_volumes_left(c) || !apply_has_volume_ids(c, 1))
+		return r ?: -ENOSPC;
+	new.server = cmd->members.v[0];
+	return apply_add_volume(c, new);
 }
 
 static bool fill_shared(struct config_shared *s, const struct cmd_fs_share *cmd)
@@ -223,7 +244,7 @@ int apply_fs_rename(struct config *c, const struct cmd_fs_rename *cmd)
 	return 0;
 }
 
-static void remove_fs(struct config *c, uint32_t id)
+void apply_remove_fs(struct config *c, uint32_t id)
 {
 	if (!c->nr_volumes_made || id <= CONFIG_VOLUME_BASE)
 		c->last_fs_id = MAX(c->last_fs_id, id);
@@ -246,7 +267,7 @@ int apply_fs_destroy(struct config *c, const struct cmd_fs_destroy *cmd)
 			return -EBUSY;
 		strcpy(c->fs[i].parent, CONFIG_NO_PARENT);
 	}
-	remove_fs(c, cmd->fs);
+	apply_remove_fs(c, cmd->fs);
 	return 0;
 }
 
@@ -256,11 +277,11 @@ int apply_volume_retire(struct config *c, const struct cmd_volume_retire *cmd)
 
 	if (c->level < CONFIG_SPREAD_LEVEL)
 		return -EOPNOTSUPP;
-	if (!fs || !fs->is_data)
+	if (!fs || !fs->is_data || fs->stripe)
 		return -ENOENT;
-	if (config_pool_is_used(c, fs->copies))
+	if (config_pool_is_used(c, config_fs_pool(fs)))
 		return -EBUSY;
-	remove_fs(c, cmd->fs);
+	apply_remove_fs(c, cmd->fs);
 	return 0;
 }
 

@@ -23,12 +23,12 @@ uint32_t config_last_fs_id(const struct config *c)
 	return MAX(c->last_fs_id, nr ? c->fs[nr - 1].id : 0);
 }
 
-size_t config_nr_volumes(const struct config *c, unsigned copies)
+size_t config_nr_volumes(const struct config *c, unsigned pool)
 {
 	size_t nr = 0;
 
 	for (size_t i = 0; i < c->nr_fs; i++)
-		nr += c->fs[i].is_data && (!copies || c->fs[i].copies == copies);
+		nr += c->fs[i].is_data && (!pool || config_fs_pool(&c->fs[i]) == pool);
 	return nr;
 }
 
@@ -43,13 +43,14 @@ size_t config_nr_volumes_left(const struct config *c)
 
 bool config_fs_spreads_to(const struct config_fs *fs, const struct config_fs *volume)
 {
-	return volume->is_data && fs->spread == SPREAD_ON && fs->copies == volume->copies;
+	return volume->is_data && fs->spread == SPREAD_ON &&
+	       config_fs_pool(fs) == config_fs_pool(volume);
 }
 
-bool config_pool_is_used(const struct config *c, unsigned copies)
+bool config_pool_is_used(const struct config *c, unsigned pool)
 {
 	for (size_t i = 0; i < c->nr_fs; i++)
-		if (c->fs[i].spread == SPREAD_ON && c->fs[i].copies == copies)
+		if (c->fs[i].spread == SPREAD_ON && config_fs_pool(&c->fs[i]) == pool)
 			return true;
 	return false;
 }
@@ -59,7 +60,8 @@ uint64_t config_fs_rate(const struct config *c, const struct config_fs *fs)
 	uint64_t rate = fs->rate;
 
 	for (size_t i = 0; fs->is_data && i < c->nr_fs; i++)
-		if (c->fs[i].rate && config_fs_spreads_to(&c->fs[i], fs))
+		if (c->fs[i].rate && (fs->stripe ? config_fs_code(c, &c->fs[i]) :
+						   config_fs_spreads_to(&c->fs[i], fs)))
 			rate = rate ? MIN(rate, c->fs[i].rate) : c->fs[i].rate;
 	return rate;
 }
@@ -76,19 +78,43 @@ bool config_rack_name_is_good(const char *name)
 	return apply_name_is_good(name, CONFIG_RACK_MAX) && utf8_is_valid(name, strlen(name));
 }
 
-unsigned config_rack_mates(const struct config *c, const struct config_fs *fs, uint32_t node,
-			   uint32_t except)
+static unsigned members_in_rack(const struct config *c, const struct config_fs *fs,
+				const struct config_node *n, uint32_t except)
 {
-	const struct config_node *n = config_node_by_id(c, node);
 	unsigned nr = 0;
 
-	for (size_t i = 0; n && *n->rack && i < fs->nr_members; i++) {
+	for (size_t i = 0; i < fs->nr_members; i++) {
 		const struct config_node *other = config_node_by_id(c, fs->members[i]);
 
 		nr += other && other != n && other->id != except && !strcmp(other->rack, n->rack) &&
 		      !config_fs_is_leaving(c, fs, other->id);
 	}
 	return nr;
+}
+
+unsigned config_rack_mates(const struct config *c, const struct config_fs *fs, uint32_t node,
+			   uint32_t except)
+{
+	const struct config_node *n = config_node_by_id(c, node);
+	unsigned nr;
+
+	if (!n || !*n->rack)
+		return 0;
+	nr = members_in_rack(c, fs, n, except);
+	for (const struct config_fs *other = NULL; (other = config_next_sibling(c, fs, other));)
+		nr += members_in_rack(c, other, n, except);
+	return nr;
+}
+
+unsigned config_stripe_rack_share(const struct config *c, const struct stripe *s)
+{
+	unsigned most = 0;
+
+	for (unsigned i = 0; i < s->width; i++)
+		if (s->slots[i])
+			most = MAX(most,
+				   1 + config_rack_mates(c, s->slots[i], s->slots[i]->server, 0));
+	return most;
 }
 
 /* ---- commands ---- */

@@ -135,26 +135,37 @@ static void put_tier(struct wire_writer *w, const struct config_tier *t)
 	wire_put_u64(w, &t->generation);
 }
 
-static void put_grace(struct wire_writer *w, const struct config_tier *t)
+enum { TIER_HAS_GRACE = 1, TIER_COMPRESSES = 2, TIER_OPTIONS_END = 4 };
+
+static uint8_t options_of(const struct config_tier *t)
 {
-	wire_put_u8(w, &(uint8_t){ t->has_grace });
+	return (t->has_grace ? TIER_HAS_GRACE : 0) | (t->compresses ? TIER_COMPRESSES : 0);
+}
+
+static void put_options(struct wire_writer *w, const struct config_tier *t)
+{
+	wire_put_u8(w, &(uint8_t){ options_of(t) });
 	if (t->has_grace)
 		wire_put_u32(w, &t->grace_s);
 }
 
-static int get_grace(struct wire_reader *r, struct config_tier *t)
+static int get_options(struct wire_reader *r, struct config_tier *t)
 {
-	return get_flag(r, &t->has_grace) || (t->has_grace && wire_get_u32(r, &t->grace_s)) ?
-		       -EBADMSG :
-		       0;
+	uint8_t options;
+
+	if (wire_get_u8(r, &options) < 0 || options >= TIER_OPTIONS_END)
+		return -EBADMSG;
+	t->has_grace = options & TIER_HAS_GRACE;
+	t->compresses = options & TIER_COMPRESSES;
+	return t->has_grace && wire_get_u32(r, &t->grace_s) ? -EBADMSG : 0;
 }
 
-/* Without a grace time of its own, a tier has the bytes of level 9. */
+/* Without these options, a tier has the bytes of level 9. */
 void config_tier_encode(struct wire_writer *w, const struct config_tier *t)
 {
 	put_tier(w, t);
-	if (t->has_grace)
-		put_grace(w, t);
+	if (options_of(t))
+		put_options(w, t);
 }
 
 static int get_tier(struct wire_reader *r, struct config_tier *ret_tier)
@@ -185,8 +196,8 @@ int config_tier_decode(const struct wire_blob *bytes, struct config_tier *ret_ti
 	struct wire_reader r = wire_reader_of(bytes);
 	struct config_tier t;
 
-	if (get_tier(&r, &t) < 0 || (r.p != r.end && (get_grace(&r, &t) < 0 || !t.has_grace)) ||
-	    r.p != r.end)
+	if (get_tier(&r, &t) < 0 ||
+	    (r.p != r.end && (get_options(&r, &t) < 0 || !options_of(&t))) || r.p != r.end)
 		return -EBADMSG;
 	*ret_tier = t;
 	return 0;
@@ -199,7 +210,7 @@ void config_tiers_put(struct wire_writer *w, const struct config *c)
 	for (size_t i = 0; i < c->nr_tiers; i++) {
 		put_tier(w, &c->tiers[i]);
 		if (c->level >= CONFIG_GRACE_LEVEL)
-			put_grace(w, &c->tiers[i]);
+			put_options(w, &c->tiers[i]);
 	}
 	for (size_t i = 0; c->last_tier_id && i < c->nr_fs; i++) {
 		wire_put_u32(w, &c->fs[i].tier);
@@ -221,7 +232,7 @@ int config_tiers_get(struct wire_reader *r, struct config *c)
 		const uint32_t previous = t.id;
 
 		if (get_tier(r, &t) < 0 || t.id <= previous || t.id > c->last_tier_id ||
-		    (c->level >= CONFIG_GRACE_LEVEL && get_grace(r, &t) < 0))
+		    (c->level >= CONFIG_GRACE_LEVEL && get_options(r, &t) < 0))
 			return -EBADMSG;
 		if (ARRAY_ADD(c->tiers, c->nr_tiers, t))
 			return -ENOMEM;
@@ -265,7 +276,7 @@ void config_tiers_recover(struct config *c)
 static bool decode_at_level(const struct config *c, const struct wire_blob *bytes,
 			    struct config_tier *t)
 {
-	return !config_tier_decode(bytes, t) && (!t->has_grace || c->level >= CONFIG_GRACE_LEVEL);
+	return !config_tier_decode(bytes, t) && (!options_of(t) || c->level >= CONFIG_GRACE_LEVEL);
 }
 
 int apply_tier_add(struct config *c, const struct cmd_tier_add *cmd)
@@ -313,6 +324,7 @@ int apply_tier_set(struct config *c, const struct cmd_tier_set *cmd)
 	t->is_default = wanted.is_default;
 	t->is_read_only = wanted.is_read_only;
 	t->access = wanted.access;
+	t->compresses = wanted.compresses;
 	t->has_grace |= wanted.has_grace;
 	if (wanted.has_grace)
 		t->grace_s = wanted.grace_s;

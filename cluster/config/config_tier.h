@@ -35,6 +35,7 @@ struct config_tier {
 	uint64_t generation;
 	bool has_grace; /* from CONFIG_GRACE_LEVEL on */
 	uint32_t grace_s;
+	bool compresses; /* new objects; from the same level on */
 };
 
 const struct config_tier *config_tier_by_id(const struct config *c, uint32_t id);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cluster/config/config_job.h"
+#include "cluster/config/config_stripe.h"
 
 struct diff {
 	const struct config *before, *after;
@@ -104,6 +105,20 @@ static void diff_primary(struct diff *d, const struct config_fs *old, const stru
 		emit_fs(d, is_served ? EVENT_FS_AVAILABLE : EVENT_FS_UNAVAILABLE, fs, 0);
 }
 
+/* A shard volume may be away. The first slot of a set tells when too many are. */
+static void diff_stripe(struct diff *d, const struct config_fs *fs)
+{
+	struct stripe before, after;
+	bool is_served;
+
+	if (fs->slot || !config_stripe_load(d->before, fs->stripe, &before) ||
+	    !config_stripe_load(d->after, fs->stripe, &after))
+		return;
+	is_served = config_stripe_faults(d->after, &after) >= 0;
+	if (is_served != (config_stripe_faults(d->before, &before) >= 0))
+		emit_fs(d, is_served ? EVENT_FS_AVAILABLE : EVENT_FS_UNAVAILABLE, fs, 0);
+}
+
 static void diff_replicas(struct diff *d, const struct config_fs *old, const struct config_fs *fs)
 {
 	for (size_t i = 0; i < fs->nr_members; i++) {
@@ -129,7 +144,9 @@ static void diff_fs(struct diff *d, const struct config_fs *fs)
 
 	/* Each node has many data volumes, so only their outages are events. */
 	if (fs->is_data) {
-		if (old)
+		if (old && fs->stripe)
+			diff_stripe(d, fs);
+		else if (old)
 			diff_primary(d, old, fs);
 		return;
 	}

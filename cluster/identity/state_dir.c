@@ -17,6 +17,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cluster/config/config_storage.h"
 #include "cluster/local/cpid.h"
 #include "cluster/raft/raft_store.h"
 #include "common/cleanup.h"
@@ -435,6 +436,7 @@ static struct config *first_config(const char *state_dir, const struct node_iden
 	fs->members[0] = fs->in_sync[0] = 1;
 	fs->copies = CONFIG_COPIES;
 	fs->spread = c->level >= CONFIG_SPREAD_LEVEL ? id->spread : SPREAD_OFF;
+	config_storage_init(c, fs);
 	return TAKE_PTR(c);
 }
 

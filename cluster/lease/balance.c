@@ -54,29 +54,55 @@ const struct wire_usage *usages_find(const struct usages *all, uint32_t fs, uint
 	return all->nr ? bsearch(&(struct wire_usage){ .node = node, .fs = fs }, all->v, all->nr, sizeof(*all->v), compare_usages) : NULL;
 }
 
-unsigned usages_nr_disks(const struct usages *all, const struct config_node *n)
+const struct wire_usage *usages_of_disks(const struct usages *all, const struct config_node *n, enum disk_class disk_class)
 {
-	const struct wire_usage *u = usages_find(all, 0, n->id);
+	if (!config_node_has_class(n, disk_class))
+		return NULL;
+	return (disk_class ? usages_find(all, USAGE_OF_CLASS(disk_class), n->id) : NULL) ?: usages_find(all, 0, n->id);
+}
+
+unsigned usages_nr_disks(const struct usages *all, const struct config_node *n, enum disk_class disk_class)
+{
+	const struct wire_usage *u = usages_of_disks(all, n, disk_class);
 
 	if (!u || !u->size || n->state != NODE_UP || n->use != NODE_STORES)
 		return 0;
 	return (unsigned)MIN(u->files ?: 1, UINT8_MAX);
 }
 
-uint64_t usages_free(const struct usages *all, uint32_t node)
+uint64_t usages_free(const struct usages *all, const struct config_node *n, enum disk_class disk_class)
 {
-	const struct wire_usage *u = usages_find(all, 0, node);
+	const struct wire_usage *u = usages_of_disks(all, n, disk_class);
 
 	return u && u->size > u->bytes ? u->size - u->bytes : 0;
 }
 
 /* A replica lies on one disk, and the emptiest has at least the average. */
-bool usages_has_room(const struct usages *all, const struct config_node *n, uint64_t bytes)
+bool usages_has_room(const struct usages *all, const struct config_node *n, enum disk_class disk_class, uint64_t bytes)
 {
-	const unsigned nr_disks = usages_nr_disks(all, n);
-	const uint64_t room = nr_disks && !n->disk_full ? usages_free(all, n->id) / nr_disks : 0;
+	const unsigned nr_disks = usages_nr_disks(all, n, disk_class);
+	const uint64_t room = nr_disks && !n->disk_full ? usages_free(all, n, disk_class) / nr_disks : 0;
 
-	return room > bytes && room - bytes > MIN(usages_find(all, 0, n->id)->size / nr_disks / 10, RESERVE_MAX);
+	return room > bytes && room - bytes > MIN(usages_of_disks(all, n, disk_class)->size / nr_disks / 10, RESERVE_MAX);
+}
+
+uint32_t usages_find_target(const struct usages *all, const struct placement *p, const struct config_fs *fs, uint32_t from,
+			    uint64_t bytes, unsigned mates)
+{
+	uint64_t most = 0;
+	uint32_t best = 0;
+
+	for (size_t i = 0; i < p->c->nr_nodes; i++) {
+		const struct config_node *n = &p->c->nodes[i];
+		const uint64_t room = usages_free(all, n, config_fs_class(fs)) / (p->nodes[i].copies + 1);
+
+		if (room > most && !p->nodes[i].making && !config_fs_occupies(p->c, fs, n->id) &&
+		    config_rack_mates(p->c, fs, n->id, from) <= mates && usages_has_room(all, n, config_fs_class(fs), bytes)) {
+			most = room;
+			best = n->id;
+		}
+	}
+	return best;
 }
 
 /* ---- the cluster as it would be after the moves so far ---- */
@@ -140,7 +166,7 @@ static bool can_take_copy(const struct host *h, const struct guest *g)
 {
 	if (h->n->state != NODE_UP || h->n->use != NODE_STORES || h->n->disk_full || !h->size || config_fs_is_member(g->fs, h->n->id))
 		return false;
-	return !g->fs->chosen && g->fs->nr_members < CONFIG_MEMBERS_MAX && percent_used(h, g->u->bytes) <= ROOMY_PERCENT;
+	return !g->fs->chosen && config_node_has_class(h->n, config_fs_class(g->fs)) && g->fs->nr_members < CONFIG_MEMBERS_MAX && percent_used(h, g->u->bytes) <= ROOMY_PERCENT;
 }
 
 static bool can_serve(const struct host *h, const struct guest *g)

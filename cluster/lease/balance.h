@@ -11,7 +11,9 @@
 #ifndef CFS_CLUSTER_BALANCE_H
 #define CFS_CLUSTER_BALANCE_H
 
-#include "cluster/config/config.h"
+#include "cluster/config/config_storage.h"
+
+struct placement;
 
 enum { BALANCE_REASON_MAX = 320 };
 
@@ -25,11 +27,18 @@ struct usages {
 int usages_unpack(const struct wire_blob *rows, struct usages *ret_all);
 /* What NODE has said of FS (0: of its disk); NULL: nothing. */
 const struct wire_usage *usages_find(const struct usages *all, uint32_t fs, uint32_t node);
-/* The disks of N that can take replicas; 0 also if it is down, stores nothing or has not said. */
-unsigned usages_nr_disks(const struct usages *all, const struct config_node *n);
-uint64_t usages_free(const struct usages *all, uint32_t node);
-/* Can N take a replica of BYTES, and keep a reserve? */
-bool usages_has_room(const struct usages *all, const struct config_node *n, uint64_t bytes);
+/* A node with several classes of disks also has a row for each. No filesystem has such an id. */
+#define USAGE_OF_CLASS(disk_class) (UINT32_MAX - (disk_class))
+/* The sums over N's disks of that class; NULL: it has none, or has not said. */
+const struct wire_usage *usages_of_disks(const struct usages *all, const struct config_node *n, enum disk_class disk_class);
+/* Those that can take replicas; 0 also if N is down or stores nothing. */
+unsigned usages_nr_disks(const struct usages *all, const struct config_node *n, enum disk_class disk_class);
+uint64_t usages_free(const struct usages *all, const struct config_node *n, enum disk_class disk_class);
+/* Can they take a replica of BYTES, and keep a reserve? */
+bool usages_has_room(const struct usages *all, const struct config_node *n, enum disk_class disk_class, uint64_t bytes);
+/* The roomiest node of the right class for FROM's replica of FS, with at most MATES others in its rack; 0: none. */
+uint32_t usages_find_target(const struct usages *all, const struct placement *p, const struct config_fs *fs, uint32_t from,
+			    uint64_t bytes, unsigned mates);
 
 struct balance_move {
 	enum balance_why { BALANCE_DISK, BALANCE_LOCALITY, BALANCE_LOAD } why; /* For the first the copy moves, else the server. */

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <float.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "cluster/config/config_spread.h"
@@ -26,7 +27,9 @@ struct pool_node {
 static const struct config_fs *next_volume(const struct data_pool *p, const struct config_fs *fs)
 {
 	for (fs = fs ? fs + 1 : p->c->fs; fs < p->c->fs + p->c->nr_fs; fs++)
-		if (fs->is_data && fs->copies == p->copies)
+		if (p->code ? fs->stripe && fs->storage[STORAGE_CODE] == p->code &&
+				      config_fs_class(fs) == POOL_CLASS(p->pool) :
+			      fs->is_data && config_fs_pool(fs) == p->pool)
 			return fs;
 	return NULL;
 }
@@ -99,24 +102,28 @@ static void choose_size(struct data_pool *p)
 		nr_disks += h->nr_disks;
 		space += h->nr_disks ? h->free : 0;
 	}
-	p->nr_members = MAX(1, MIN(p->copies, p->placement->nr_stores));
-	if (config_pool_is_used(p->c, p->copies))
-		p->nr_wanted = MIN(nr_disks * howmany(POOL_DISK_REPLICAS, p->copies),
+	if (p->code || config_pool_is_used(p->c, p->pool))
+		p->nr_wanted = MIN(nr_disks * howmany(POOL_DISK_REPLICAS, POOL_COPIES(p->pool)),
 				   p->nr_volumes + left - kept);
-	p->share = space / (double)(MAX(1, MAX(p->nr_wanted, p->nr_volumes)) * p->nr_members);
+	p->share = space / (double)(MAX(1, MAX(p->nr_wanted, p->nr_volumes)) *
+				    (p->code ? 1 : p->nr_members));
 }
 
 int data_pool_init(struct data_pool *p, const struct placement *placement, const struct usages *all,
-		   unsigned copies)
+		   unsigned pool, uint32_t code)
 {
-	*p = (struct data_pool){ placement->c, all, placement, copies };
+	*p = (struct data_pool){ placement->c, all, placement, pool, code };
+	p->nr_members = code ? CODE_WIDTH(code) :
+			       MAX(1, MIN(POOL_COPIES(pool), placement->nr_stores));
+	if (config_nr_stores_of_class(p->c, POOL_CLASS(pool)) >= p->nr_members)
+		p->disk_class = POOL_CLASS(pool);
 	p->nodes = calloc(p->c->nr_nodes + 1, sizeof(*p->nodes));
 	if (!p->nodes)
 		return -ENOMEM;
 	for (struct pool_node *h = p->nodes; h < p->nodes + p->c->nr_nodes; h++) {
 		h->n = &p->c->nodes[h - p->nodes];
-		h->nr_disks = usages_nr_disks(all, h->n);
-		h->free = (double)usages_free(all, h->n->id);
+		h->nr_disks = usages_nr_disks(all, h->n, p->disk_class);
+		h->free = (double)usages_free(all, h->n, p->disk_class);
 	}
 	for (const struct config_fs *fs = NULL; (fs = next_volume(p, fs));)
 		count_volume(p, fs);
@@ -139,8 +146,22 @@ static void count_partners(struct data_pool *p, uint32_t node)
 			node_of(p, fs->members[i])->nr_shared++;
 }
 
+/* UINT_MAX: N is one of them. */
+static unsigned count_rack_mates(const struct data_pool *p, const struct wire_u32s *chosen,
+				 const struct config_node *n)
+{
+	unsigned nr = 0;
+
+	for (size_t i = 0; i < chosen->n; i++) {
+		if (chosen->v[i] == n->id)
+			return UINT_MAX;
+		nr += *n->rack && !strcmp(node_of(p, chosen->v[i])->n->rack, n->rack);
+	}
+	return nr;
+}
+
 /* Known partners weigh less than one replica, so they decide only between equals. */
-static struct pool_node *pick_member(const struct data_pool *p, const struct config_fs *volume,
+static struct pool_node *pick_member(const struct data_pool *p, const struct wire_u32s *chosen,
 				     bool needs_room)
 {
 	struct pool_node *best = NULL;
@@ -149,13 +170,12 @@ static struct pool_node *pick_member(const struct data_pool *p, const struct con
 
 	for (struct pool_node *h = p->nodes; h < p->nodes + p->c->nr_nodes; h++) {
 		const double fill = fill_with(p, h, p->share * (1 - 1.0 / (h->nr_shared + 2)));
-		unsigned mates;
+		const unsigned mates = count_rack_mates(p, chosen, h->n);
 
-		if (!h->nr_disks || h->n->disk_full ||
-		    (needs_room && !usages_has_room(p->all, h->n, 0)) ||
-		    config_fs_is_member(volume, h->n->id))
+		if (!h->nr_disks || h->n->disk_full || mates == UINT_MAX ||
+		    (needs_room && !usages_has_room(p->all, h->n, p->disk_class, 0)) ||
+		    (p->code && !site_quorum_allows(h->n->site_quorum)))
 			continue;
-		mates = config_rack_mates(p->c, volume, h->n->id, 0);
 		if (!best || mates < fewest_mates || (mates == fewest_mates && fill < least)) {
 			best = h;
 			fewest_mates = mates;
@@ -168,19 +188,19 @@ static struct pool_node *pick_member(const struct data_pool *p, const struct con
 bool data_pool_plan_volume(struct data_pool *p, struct wire_u32s *ret_members)
 {
 	const struct pool_node *primary = NULL;
-	struct config_fs volume = { 0 };
+	struct wire_u32s chosen = { 0 };
 
-	if (p->nr_volumes >= p->nr_wanted)
+	if (p->nr_volumes + (p->code ? p->nr_members : 1) > p->nr_wanted)
 		return false;
-	while (volume.nr_members < p->nr_members) {
-		const struct pool_node *h = pick_member(p, &volume, true);
+	while (chosen.n < p->nr_members) {
+		const struct pool_node *h = pick_member(p, &chosen, true);
 
 		/* A filesystem that crowds its nodes frees as much there as its objects take. */
-		if (!h && volume.nr_members)
-			h = pick_member(p, &volume, false);
+		if (!h && chosen.n)
+			h = pick_member(p, &chosen, false);
 		if (!h)
 			return false;
-		volume.members[volume.nr_members++] = h->n->id;
+		chosen.v[chosen.n++] = h->n->id;
 		count_partners(p, h->n->id);
 		if (site_quorum_allows(h->n->site_quorum) &&
 		    (!primary || h->nr_served < primary->nr_served))
@@ -189,9 +209,9 @@ bool data_pool_plan_volume(struct data_pool *p, struct wire_u32s *ret_members)
 	if (!primary)
 		return false;
 	*ret_members = (struct wire_u32s){ .n = 1, .v = { primary->n->id } };
-	for (size_t i = 0; i < volume.nr_members; i++)
-		if (volume.members[i] != primary->n->id)
-			ret_members->v[ret_members->n++] = volume.members[i];
+	for (size_t i = 0; i < chosen.n; i++)
+		if (chosen.v[i] != primary->n->id)
+			ret_members->v[ret_members->n++] = chosen.v[i];
 	return true;
 }
 
@@ -207,7 +227,8 @@ static void find_target(const struct data_pool *p, const struct config_fs *fs, u
 
 	for (struct pool_node *h = p->nodes; h < p->nodes + p->c->nr_nodes; h++) {
 		if (!h->nr_disks || h->is_busy || fill_with(p, h, weight) >= *least ||
-		    config_fs_is_member(fs, h->n->id) || !usages_has_room(p->all, h->n, bytes) ||
+		    config_fs_occupies(p->c, fs, h->n->id) ||
+		    !usages_has_room(p->all, h->n, p->disk_class, bytes) ||
 		    config_rack_mates(p->c, fs, h->n->id, move->from) > mates)
 			continue;
 		*least = fill_with(p, h, weight);
@@ -276,7 +297,7 @@ bool data_pool_plan_move(const struct data_pool *p, uint64_t max_bytes,
 bool data_pool_is_urgent(const struct data_pool *p, const struct replica_move *move)
 {
 	const struct pool_node *from = node_of(p, move->from), *to = node_of(p, move->to);
-	const double size = (double)usages_find(p->all, 0, move->from)->size;
+	const double size = (double)usages_of_disks(p->all, from->n, p->disk_class)->size;
 
 	/* In a pool that is full everywhere, hurried moves would only chase the writers. */
 	return !to->nr_replicas || (from->free < size * FREE_LOW && to->free > 2 * from->free);

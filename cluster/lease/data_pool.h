@@ -24,7 +24,9 @@ struct data_pool {
 	const struct config *c;
 	const struct usages *all;
 	const struct placement *placement;
-	unsigned copies;
+	unsigned pool;
+	uint32_t code; /* If not 0, the pool has the shard volumes of that code and of its class. */
+	enum disk_class disk_class; /* the pool's, unless too few nodes have it */
 	size_t nr_volumes, nr_wanted;
 	size_t nr_members; /* of a new volume */
 	size_t nr_copying; /* volumes that are being copied to a node */
@@ -41,9 +43,12 @@ struct replica_move {
 
 /* 0 or -ENOMEM. */
 int data_pool_init(struct data_pool *p, const struct placement *placement, const struct usages *all,
-		   unsigned copies);
+		   unsigned pool, uint32_t code);
 void data_pool_release(struct data_pool *p);
-/* The nodes of one more volume, its primary first. False: none is due, or there is no place. */
+/*
+ * The nodes of one more volume, its primary first, or those of one more stripe set. False: none is
+ * due, or there is no place.
+ */
 bool data_pool_plan_volume(struct data_pool *p, struct wire_u32s *ret_members);
 /* A replica of up to MAX_BYTES that should go to an emptier node. */
 bool data_pool_plan_move(const struct data_pool *p, uint64_t max_bytes,

@@ -149,10 +149,12 @@ struct lease_leader {
 		size_t nr_members;    /* which were so many */
 		uint64_t granted_ms;  /* when a lease was granted last */
 		uint64_t forget_epoch, forget_ms; /* of the last proposal of fs_forget_departed */
+		uint64_t absent_ms;   /* of a shard volume: since when none of its replicas is whole; 0: one is */
 		struct wire_logpos floor;
 		uint64_t lost_epoch;  /* a node knows it, and the log never reached it; 0: none */
 	} *taking; /* common/by_id.h */
 	size_t nr_taking;
+	uint64_t stripes_ms; /* when the stripe sets were looked at */
 	struct lease_grant *grants; /* what lease_actions borrows */
 	size_t max_grants;
 	struct lease_floor *floors; /* the same */

@@ -15,12 +15,14 @@
 #include "cluster/lease/lease_choice.h"
 #include "cluster/lease/liveness.h"
 #include "cluster/lease/placement.h"
+#include "cluster/lease/shard_plan.h"
 #include "common/by_id.h"
 #include "common/bytes.h"
 
 enum {
 	RETRY_MS = 500,		/* a proposal that had no effect is made again */
 	AHEAD_PAUSE_MS = 1000,	/* a deposed leader learns of that meanwhile, and an only voter replaces its log */
+	SHARD_ABSENT_MS = 5000, /* A shard volume on a living node has opened by then, unless its disk has failed. */
 	CALM_MS = 10000,	/* without a change of the configuration, before the lead is passed on */
 };
 
@@ -313,7 +315,7 @@ static void evict_jobs(struct lease_leader *l, const struct config_node *n, uint
 	}
 }
 
-/* ---- members, states, voters ---- */
+/* ---- members ---- */
 
 static bool is_up(const struct lease_leader *l, const struct config_node *n, uint64_t now)
 {
@@ -374,10 +376,11 @@ static int64_t room_for(const void *ctx, const struct config_fs *fs, const struc
 {
 	const struct usages *all = ((const struct moment *)ctx)->usages;
 	const struct wire_usage *u = usages_find(all, fs->id, fs->server);
+	const enum disk_class disk_class = config_node_has_class(n, config_fs_class(fs)) ? config_fs_class(fs) : CLASS_ANY;
 
 	if (!u)
 		return -1;
-	return usages_has_room(all, n, u->bytes * nr) ? (int64_t)usages_free(all, n->id) : 0;
+	return usages_has_room(all, n, disk_class, u->bytes * nr) ? (int64_t)usages_free(all, n, disk_class) : 0;
 }
 
 static bool propose_step(const struct config_fs *fs, struct placement_step step, struct lease_actions *out)
@@ -406,6 +409,60 @@ static void keep_members(struct lease_leader *l, struct placement *p, const stru
 		t->nr_members = fs->nr_members;
 	}
 }
+
+/* ---- stripe sets ---- */
+
+/* Since when the volume has had no whole replica; 0: it has one. */
+static uint64_t note_absence(struct lease_leader *l, const struct moment *m, const struct config_fs *fs)
+{
+	struct lease_taking *t = taking_get(l, fs->id);
+	bool is_whole = false;
+
+	for (size_t i = 0; i < fs->nr_in_sync; i++)
+		is_whole |= looks_whole(m, fs, fs->in_sync[i]);
+	if (t && (is_whole || !t->absent_ms))
+		t->absent_ms = is_whole ? 0 : m->now;
+	return t ? t->absent_ms : 0;
+}
+
+/* True: the volume is to be replaced. One that a living node cannot serve counts as lacking until then. */
+static bool watch_shard(struct lease_leader *l, const struct config *c, const struct moment *m, const struct config_fs *fs,
+			struct lease_actions *out)
+{
+	const struct lease_position *pos = lease_said(l, fs->server, fs->id);
+	const uint64_t since_ms = note_absence(l, m, fs);
+	const bool is_alive = lease_leader_alive(l, fs->server, m->now);
+
+	if (!since_ms || m->now < since_ms + (is_alive ? SHARD_ABSENT_MS : 0))
+		return false;
+	if (is_alive && pos && pos->copy >= LEASE_COPY_NONE && !fs->lacks_shards)
+		propose(out, CMD_shard_set_lacking, &(struct cmd_shard_set_lacking){ fs->id, fs->epoch, true });
+	if (is_alive ? pos && pos->given_up : !config_node_stores(c, fs->server))
+		return true;
+	/* One that has only lost power is recovering. */
+	if (m->rebuild_after_s == CONFIG_REBUILD_NEVER || (is_alive && pos && pos->copy == LEASE_COPY_SURVIVED))
+		return false;
+	return is_alive ? m->now >= since_ms + (uint64_t)m->rebuild_after_s * 1000 : looks_lost(m, fs->server);
+}
+
+static void keep_slots(struct lease_leader *l, struct placement *p, const struct moment *m, struct lease_actions *out)
+{
+	struct cmd_shard_make cmd;
+
+	if (m->now < l->stripes_ms + 2 * RETRY_MS)
+		return;
+	l->stripes_ms = m->now;
+	for (struct stripe s = { 0 }; config_stripe_next(p->c, &s);) {
+		bool has_proposed = false;
+
+		for (uint8_t slot = 0; slot < s.width; slot++)
+			if ((!s.slots[slot] || watch_shard(l, p->c, m, s.slots[slot], out)) && !has_proposed &&
+			    shard_plan_replacement(p, &s, slot, &cmd))
+				has_proposed = propose(out, CMD_shard_make, &cmd);
+	}
+}
+
+/* ---- states and voters ---- */
 
 /* The state that follows for a node that is alive, leaving or dead; its own when there is nothing to do. */
 static enum node_state next_state(enum node_state s, bool alive, bool gone)
@@ -669,6 +726,8 @@ static void tick(struct lease_leader *l, const struct lease_event *ev, const str
 		forget_departed(l, c, &c->fs[i], ev->now_ms, out);
 	for (size_t i = 0; known && i < c->nr_fs && out->nr_proposals < LEASE_PROPOSALS_MAX; i++)
 		keep_members(l, &p, &c->fs[i], ev->now_ms, out);
+	if (known)
+		keep_slots(l, &p, &m, out);
 	for (size_t i = 0; i < c->nr_nodes; i++) {
 		watch_state(l, &c->nodes[i], ev->now_ms, config_is_large(c) ? &states : NULL, out);
 		mirror_voter(l, &c->nodes[i], ev, out);

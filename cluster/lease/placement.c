@@ -40,7 +40,7 @@ int placement_init(struct placement *p, const struct config *c, bool (*is_up)(co
 		counts_of(p, fs->want ? fs->want : fs->server)->served += !fs->is_data;
 		for (size_t i = 0; i < fs->nr_members; i++) {
 			counts_of(p, fs->members[i])->copies++;
-			counts_of(p, fs->members[i])->making += !config_fs_in_sync(fs, fs->members[i]);
+			counts_of(p, fs->members[i])->making += !config_fs_in_sync(fs, fs->members[i]) || fs->lacks_shards;
 		}
 	}
 	return 0;
@@ -126,10 +126,10 @@ static uint32_t pick_newcomer(const struct placement *p, const struct config_fs 
 		const struct config_node *n = &p->c->nodes[i];
 		const int64_t room = fs->is_data && p->room ? p->room(p->ctx, fs, n, p->nodes[i].making + 1) : -1;
 		const bool is_full = n->disk_full || !room;
-		uint64_t cost = (uint64_t)is_full << 40 | (uint64_t)config_rack_mates(p->c, fs, n->id, lost) << 32 |
-				crowding(p->nodes[i].copies, room);
+		uint64_t cost = (uint64_t)is_full << 40 | (uint64_t)config_rack_mates(p->c, fs, n->id, lost) << 33 |
+				(uint64_t)!config_node_has_class(n, config_fs_class(fs)) << 32 | crowding(p->nodes[i].copies, room);
 
-		if (cost >= least || n->use != NODE_STORES || config_fs_is_member(fs, n->id) || !p->is_up(p->ctx, n))
+		if (cost >= least || n->use != NODE_STORES || config_fs_occupies(p->c, fs, n->id) || !p->is_up(p->ctx, n))
 			continue;
 		if (replacement && (is_full || p->nodes[i].making >= PLACEMENT_MAKING_MAX))
 			continue;
@@ -159,7 +159,8 @@ static uint32_t pick_member(const struct placement *p, const struct config_fs *f
 {
 	size_t due = placement_due(p, fs);
 
-	if (fs->nr_members == CONFIG_MEMBERS_MAX)
+	/* A shard volume that is lost gets a successor, not a copy (shard_plan.h). */
+	if (fs->nr_members == CONFIG_MEMBERS_MAX || (fs->stripe && !is_good(p, fs, fs->server)))
 		return 0;
 	if (fs->want && !config_fs_is_member(fs, fs->want) && is_up(p, fs->want))
 		return fs->want;
@@ -219,6 +220,13 @@ static bool is_rebuilding(const struct placement *p, const struct config_fs *fs)
 	return p->is_lost && living <= fs->copies && living > nr_staying(p, fs, true);
 }
 
+static bool lacks_class(const struct placement *p, const struct config_fs *fs, uint32_t node)
+{
+	const struct config_node *n = config_node_by_id(p->c, node);
+
+	return n && !config_node_has_class(n, config_fs_class(fs));
+}
+
 /* Whose copy is one too many, once the wish is fulfilled or withdrawn: a dead one, one that is not in sync, that of the fullest node. */
 static uint32_t pick_spare(const struct placement *p, const struct config_fs *fs)
 {
@@ -233,8 +241,8 @@ static uint32_t pick_spare(const struct placement *p, const struct config_fs *fs
 	for (size_t i = 0; i < fs->nr_members; i++) {
 		uint32_t id = fs->members[i];
 		bool stale = !config_fs_in_sync(fs, id), enough = good + is_dead(p, fs, id) > fs->copies;
-		uint64_t cost = (uint64_t)(stale + (stale && !is_up(p, id))) << 40 | (uint64_t)config_rack_mates(p->c, fs, id, 0) << 32 |
-				counts_of(p, id)->copies;
+		uint64_t cost = (uint64_t)(stale + (stale && !is_up(p, id))) << 40 | (uint64_t)config_rack_mates(p->c, fs, id, 0) << 33 |
+				(uint64_t)lacks_class(p, fs, id) << 32 | counts_of(p, id)->copies;
 
 		if (id != fs->server && stays(p, fs, id) && (stale || enough) && cost >= most) {
 			spare = id;
@@ -244,6 +252,12 @@ static uint32_t pick_spare(const struct placement *p, const struct config_fs *fs
 	return spare;
 }
 
+void placement_count_newcomer(struct placement *p, uint32_t node)
+{
+	counts_of(p, node)->copies++;
+	counts_of(p, node)->making++;
+}
+
 struct placement_step placement_next(struct placement *p, const struct config_fs *fs)
 {
 	uint32_t node;
@@ -251,8 +265,7 @@ struct placement_step placement_next(struct placement *p, const struct config_fs
 	if (!fs->copies)
 		return (struct placement_step){ PLACEMENT_STAY };
 	if ((node = pick_member(p, fs))) {
-		counts_of(p, node)->copies++;
-		counts_of(p, node)->making++;
+		placement_count_newcomer(p, node);
 		return (struct placement_step){ PLACEMENT_ADD, node };
 	}
 	if ((node = pick_successor(p, fs))) {

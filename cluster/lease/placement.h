@@ -8,7 +8,9 @@
  *    verified first. Fewer are due only where there are not as many nodes that may have copies.
  *  - The server's copy never goes: another member is wanted as server first.
  *  - A node that shall have no copies gets none.
+ *  - A node gets no second slot of a stripe set.
  *  - A new copy goes to the rack that has the fewest, and a surplus one leaves the rack that has the most.
+ *  - Among such racks, a new copy goes to a node with its class of disk. Without one, it goes to another rather than wait.
  *  - A copy on a node that has been down for too long is rebuilt elsewhere, and goes only when its replacement is in sync.
  *  - A surplus copy stays while an in-sync one has damage that is not repaired: it may have the only good bytes.
  *
@@ -51,6 +53,8 @@ int placement_init(struct placement *p, const struct config *c, bool (*is_up)(co
 void placement_release(struct placement *p);
 /* It is counted as done when the next filesystem is asked about, so that they do not all choose the same node. */
 struct placement_step placement_next(struct placement *p, const struct config_fs *fs);
+/* The same for a copy that the caller gives to NODE. */
+void placement_count_newcomer(struct placement *p, uint32_t node);
 /* So many copies FS shall end up with, given the nodes that there are. */
 size_t placement_due(const struct placement *p, const struct config_fs *fs);
 /* Is all as it was asked for, and every copy in sync? */

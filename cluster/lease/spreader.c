@@ -4,7 +4,9 @@
 #include <sys/param.h>
 
 #include "cluster/config/config_spread.h"
+#include "cluster/lease/class_plan.h"
 #include "cluster/lease/data_pool.h"
+#include "cluster/lease/shard_plan.h"
 
 enum { GAP_MS = 5000, COPYING_MAX = 16, RACK_TRIES_MAX = 32 };
 
@@ -31,7 +33,7 @@ static bool plan_begin(struct round *r)
 	size_t nr_disks = 0;
 
 	for (size_t i = 0; i < r->c->nr_nodes; i++)
-		nr_disks += usages_nr_disks(r->all, &r->c->nodes[i]);
+		nr_disks += usages_nr_disks(r->all, &r->c->nodes[i], CLASS_ANY);
 	for (const struct config_fs *fs = r->c->fs; fs < r->c->fs + r->c->nr_fs; fs++) {
 		if (config_fs_awaits_spread(fs) &&
 		    nr_disks > MIN(fs->copies, r->placement->nr_stores)) {
@@ -41,6 +43,16 @@ static bool plan_begin(struct round *r)
 		}
 	}
 	return false;
+}
+
+static bool plan_classes(struct round *r)
+{
+	*r->order = (struct spreader_order){ CMD_fs_choose_class };
+	if (class_plan_choice(r->placement, r->all, &r->order->cmd.choose))
+		return true;
+	*r->order = (struct spreader_order){ CMD_fs_place,
+					     .reason = "that node has a disk of its class" };
+	return class_plan_move(r->placement, r->all, &r->order->cmd.place);
 }
 
 /* ---- racks ---- */
@@ -62,28 +74,6 @@ static uint32_t most_crowded(const struct config *c, const struct config_fs *fs)
 	return crowded;
 }
 
-static uint32_t find_other_rack(const struct round *r, const struct config_fs *fs, uint32_t from,
-				uint64_t bytes)
-{
-	const unsigned mates = config_rack_mates(r->c, fs, from, 0);
-	uint64_t most = 0;
-	uint32_t best = 0;
-
-	for (size_t i = 0; i < r->c->nr_nodes; i++) {
-		const struct placement_node *counts = &r->placement->nodes[i];
-		const struct config_node *n = &r->c->nodes[i];
-		const uint64_t room = usages_free(r->all, n->id) / (counts->copies + 1);
-
-		if (room > most && !counts->making && !config_fs_is_member(fs, n->id) &&
-		    config_rack_mates(r->c, fs, n->id, from) < mates &&
-		    usages_has_room(r->all, n, bytes)) {
-			most = room;
-			best = n->id;
-		}
-	}
-	return best;
-}
-
 /* With too few racks every search fails, so each second tries some other filesystems. */
 static bool plan_racks(struct round *r)
 {
@@ -102,7 +92,8 @@ static bool plan_racks(struct round *r)
 			r->is_uneven = true;
 			break;
 		}
-		m.to = find_other_rack(r, fs, m.from, u->bytes);
+		m.to = usages_find_target(r->all, r->placement, fs, m.from, u->bytes,
+					  config_rack_mates(r->c, fs, m.from, 0) - 1);
 		r->is_uneven |= m.to != 0;
 		if (m.to && u->bytes <= r->max_bytes)
 			return order_move(r, &m, "another replica is in the same rack");
@@ -125,13 +116,13 @@ static bool plan_cancellation(struct round *r)
 	return false;
 }
 
-static bool plan_retirement(struct round *r, unsigned copies)
+static bool plan_retirement(struct round *r, unsigned pool)
 {
 	for (const struct config_fs *fs = r->c->fs; fs < r->c->fs + r->c->nr_fs; fs++) {
 		const struct wire_usage *u = usages_find(r->all, fs->id, fs->server);
 
 		/* The one file is its root directory. */
-		if (fs->is_data && fs->copies == copies && u && u->files == 1) {
+		if (fs->is_data && config_fs_pool(fs) == pool && u && u->files == 1) {
 			*r->order = (struct spreader_order){ CMD_volume_retire,
 							     .cmd.retire = { fs->id } };
 			return true;
@@ -140,23 +131,36 @@ static bool plan_retirement(struct round *r, unsigned copies)
 	return false;
 }
 
-static bool plan_pool(struct round *r, unsigned copies)
+static bool order_volume(struct round *r, const struct data_pool *p, const struct wire_u32s *nodes)
 {
-	struct cmd_volume_make make = { (uint8_t)copies };
+	const uint32_t expected = (uint32_t)p->nr_volumes;
+
+	if (p->code)
+		*r->order = (struct spreader_order){
+			CMD_stripe_make, .cmd.make_stripe = { p->code, (uint8_t)POOL_CLASS(p->pool),
+							      expected, *nodes }
+		};
+	else
+		*r->order = (struct spreader_order){
+			CMD_volume_make, .cmd.make = { (uint8_t)p->pool, expected, *nodes }
+		};
+	return true;
+}
+
+static bool plan_pool(struct round *r, unsigned pool, uint32_t code)
+{
+	struct wire_u32s nodes;
 	struct replica_move m;
 	DATA_POOL_SCOPE(p);
 
-	if (data_pool_init(&p, r->placement, r->all, copies) < 0)
+	if (data_pool_init(&p, r->placement, r->all, pool, code) < 0)
 		return false;
 	if (data_pool_plan_rescue(&p, &m))
 		return order_move(r, &m, "its node is full");
 	if (p.nr_copying >= COPYING_MAX)
 		return false;
-	if (data_pool_plan_volume(&p, &make.members)) {
-		make.expected = (uint32_t)p.nr_volumes;
-		*r->order = (struct spreader_order){ CMD_volume_make, .cmd.make = make };
-		return true;
-	}
+	if (data_pool_plan_volume(&p, &nodes))
+		return order_volume(r, &p, &nodes);
 	if (data_pool_plan_move(&p, UINT64_MAX, &m)) {
 		r->is_uneven = true;
 		r->is_urgent |= data_pool_is_urgent(&p, &m);
@@ -176,21 +180,74 @@ static bool plan_pool(struct round *r, unsigned copies)
 
 static bool plan_pools(const struct spreader *s, struct round *r)
 {
-	for (unsigned copies = 1; copies <= CONFIG_MEMBERS_MAX; copies++) {
-		const uint64_t unused_ms = r->now_ms - MAX(s->used_ms[copies], s->since_ms);
+	for (unsigned pool = 1; pool < NR_POOLS; pool++) {
+		const uint64_t unused_ms = r->now_ms - MAX(s->used_ms[pool], s->since_ms);
 
-		if (!unused_ms && plan_pool(r, copies))
+		if (!unused_ms && plan_pool(r, pool, CODE_OFF))
 			return true;
-		if (unused_ms >= SPREADER_RETIRE_MS && plan_retirement(r, copies))
+		if (unused_ms >= SPREADER_RETIRE_MS && plan_retirement(r, pool))
 			return true;
 	}
 	return false;
 }
 
+/* ---- stripe sets ---- */
+
+/* Does FS have a code, and no earlier filesystem the same one on the same class? */
+static bool is_first_with_code(const struct config *c, const struct config_fs *fs)
+{
+	const uint32_t code = config_fs_code(c, fs);
+
+	for (const struct config_fs *other = c->fs; code && other < fs; other++)
+		if (config_fs_code(c, other) == code &&
+		    config_fs_data_class(other) == config_fs_data_class(fs))
+			return false;
+	return code;
+}
+
+/* An empty set goes only when every primary has heard that it is unused, and has reported since. */
+static bool plan_stripes(const struct spreader *s, struct round *r)
+{
+	const bool may_retire = r->now_ms >= MAX(s->codes_ms, s->since_ms) + SPREADER_RETIRE_MS;
+
+	for (struct stripe set = { 0 }; config_stripe_next(r->c, &set);) {
+		*r->order = (struct spreader_order){ CMD_stripe_retire,
+						     .cmd.retire_stripe = { set.id } };
+		if (may_retire && shard_plan_is_empty(r->c, r->all, &set) &&
+		    !config_stripe_is_used(r->c, &set))
+			return true;
+		*r->order = (struct spreader_order){
+			CMD_fs_place, .reason = "another slot of its stripe set is on the same node"
+		};
+		if (shard_plan_separation(r->placement, r->all, &set, &r->order->cmd.place))
+			return true;
+	}
+	for (const struct config_fs *fs = r->c->fs; fs < r->c->fs + r->c->nr_fs; fs++)
+		if (is_first_with_code(r->c, fs) &&
+		    plan_pool(r, POOL_OF(1, config_fs_data_class(fs)), config_fs_code(r->c, fs)))
+			return true;
+	return false;
+}
+
+static void note_codes(struct spreader *s, const struct config *c, uint64_t now_ms)
+{
+	uint64_t sum = 0;
+
+	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++)
+		if (config_fs_code(c, fs))
+			sum = sum * 8191 + config_fs_code(c, fs) * NR_CLASSES +
+			      config_fs_data_class(fs);
+	if (sum != s->codes_sum)
+		s->codes_ms = now_ms;
+	s->codes_sum = sum;
+}
+
+/* ---- all ---- */
+
 bool spreader_is_needed(const struct config *c)
 {
 	for (size_t i = 0; i < c->nr_fs; i++)
-		if (c->fs[i].is_data || c->fs[i].spread != SPREAD_OFF)
+		if (c->fs[i].is_data || c->fs[i].spread != SPREAD_OFF || config_fs_class(&c->fs[i]))
 			return true;
 	for (size_t i = 0; i < c->nr_nodes; i++)
 		if (*c->nodes[i].rack)
@@ -220,15 +277,17 @@ bool spreader_step(struct spreader *s, const struct config *c, const struct usag
 	s->last_ms = now_ms;
 	for (size_t i = 0; i < c->nr_fs; i++)
 		if (c->fs[i].spread == SPREAD_ON)
-			s->used_ms[c->fs[i].copies] = now_ms;
+			s->used_ms[config_fs_pool(&c->fs[i])] = now_ms;
 	r.may_hand_over = now_ms >= s->served_evenly_ms + SPREADER_HANDOVER_MS;
 	note_departures(s, c, now_ms);
+	note_codes(s, c, now_ms);
 	if ((s->is_urgent || now_ms >= s->even_ms + SPREADER_STEADY_MS) &&
 	    now_ms >= s->left_ms + SPREADER_FREED_MS)
 		r.max_bytes = UINT64_MAX;
 	if (now_ms >= s->since_ms + SPREADER_WARM_MS && all->nr &&
 	    placement_init(&placement, c, NULL, NULL, NULL) == 0 &&
-	    (plan_begin(&r) || plan_cancellation(&r) || plan_racks(&r) || plan_pools(s, &r))) {
+	    (plan_begin(&r) || plan_cancellation(&r) || plan_classes(&r) || plan_racks(&r) ||
+	     plan_pools(s, &r) || plan_stripes(s, &r))) {
 		s->is_urgent |= r.is_urgent;
 		return true;
 	}

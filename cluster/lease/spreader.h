@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * What the leader does by itself for spreading and racks: it turns spreading on, makes and retires
- * data volumes, evens them out (data_pool.h), and moves replicas of all filesystems into different
- * racks. It only states wishes; placement.h carries them out safely. Pure core.
+ * data volumes and stripe sets, evens them out (data_pool.h), and moves replicas of all filesystems
+ * into different racks and onto their class of disks (class_plan.h). It only states wishes;
+ * placement.h carries them out safely. Pure core.
  */
 #ifndef CFS_CLUSTER_SPREADER_H
 #define CFS_CLUSTER_SPREADER_H
@@ -30,15 +31,19 @@ struct spreader {
 	uint64_t served_evenly_ms;
 	size_t nr_leaving; /* replicas, at the last step */
 	uint64_t left_ms; /* when they were last fewer than before */
-	uint64_t used_ms[CONFIG_MEMBERS_MAX + 1]; /* of each pool */
+	uint64_t used_ms[NR_POOLS];
+	uint64_t codes_sum, codes_ms; /* of the codes of all filesystems, and when that changed */
 };
 
 struct spreader_order {
 	enum config_cmd type;
 	union {
 		struct cmd_fs_begin_spread begin;
+		struct cmd_fs_choose_class choose;
 		struct cmd_volume_make make;
 		struct cmd_volume_retire retire;
+		struct cmd_stripe_make make_stripe;
+		struct cmd_stripe_retire retire_stripe;
 		struct cmd_fs_place place;
 		struct cmd_fs_want want;
 	} cmd;

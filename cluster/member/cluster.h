@@ -13,7 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "cluster/config/config.h"
+#include "cluster/config/config_storage.h"
 #include "cluster/lease/lease.h" /* struct cluster_times, struct lease_position */
 #include "common/mailbox.h"
 
@@ -27,7 +27,7 @@ struct cluster_conf {
 	/* May be NULL. On the cluster thread: the node may run its declared jobs until then. */
 	void (*renew_job_lease)(uint32_t epoch, uint64_t until_ms);
 	/* May be NULL. On a worker: the space for replicas. False: that of the state directory. */
-	bool (*measure_disks)(void *disks, uint64_t *ret_used, uint64_t *ret_size, uint64_t *ret_nr);
+	bool (*measure_disks)(void *disks, struct wire_usage ret_by_class[NR_CLASSES]);
 	/* May be NULL. On the cluster thread: how long the disk of the state directory has not answered. */
 	uint64_t (*state_hang_ms)(void *disks);
 	void *disks;

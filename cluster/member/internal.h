@@ -7,7 +7,7 @@
 #include <stdatomic.h>
 #include <uv.h>
 
-#include "cluster/config/address_hints.h"
+#include "cluster/feed/address_hints.h"
 #include "cluster/lease/balance.h"
 #include "cluster/lease/director.h"
 #include "cluster/lease/spreader.h"
@@ -153,7 +153,7 @@ struct cluster {
 	struct deferred *deferred;
 
 	void (*renew_job_lease)(uint32_t epoch, uint64_t until_ms);
-	bool (*measure_disks)(void *disks, uint64_t *ret_used, uint64_t *ret_size, uint64_t *ret_nr);
+	bool (*measure_disks)(void *disks, struct wire_usage ret_by_class[NR_CLASSES]);
 	uint64_t (*state_hang_ms)(void *disks);
 	void *disks;
 
@@ -194,7 +194,7 @@ struct cluster {
 
 	/* usage.c */
 	uint64_t usage_ms;	/* when it is told next */
-	struct wire_usage disk; /* this node's, as the worker saw it last */
+	struct wire_usage disk[NR_CLASSES]; /* this node's, as the worker saw it last */
 	bool measuring;
 	struct usage_of {
 		uint32_t node;

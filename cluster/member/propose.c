@@ -284,10 +284,12 @@ static bool is_an_order(const struct wire_blob *b)
 	case CMD_fs_set_rate:
 	case CMD_fs_set_spread:
 	case CMD_fs_set_spread_after:
+	case CMD_fs_set_storage:
 	case CMD_fs_share:
 	case CMD_key_order:
 	case CMD_key_record:
 	case CMD_node_rename:
+	case CMD_node_set_classes:
 	case CMD_node_set_rack:
 	case CMD_node_set_use:
 	case CMD_balance_program:
@@ -296,6 +298,8 @@ static bool is_an_order(const struct wire_blob *b)
 	case CMD_pair_decide:
 	case CMD_pair_end:
 	case CMD_rebuild_after:
+	case CMD_shard_make:
+	case CMD_shard_set_lacking:
 	case CMD_range_remove:
 	case CMD_range_set:
 	case CMD_service_remove:

@@ -185,8 +185,8 @@ static void describe_self(void *ctx, struct wire_writer *w)
 	const struct wire_node_report report = {
 		.node = cl->id.id,
 		.leaving = cl->leaving,
-		.disk_bytes = cl->disk.bytes,
-		.disk_size = cl->disk.size,
+		.disk_bytes = cl->disk[CLASS_ANY].bytes,
+		.disk_size = cl->disk[CLASS_ANY].size,
 		.load = wire_blob_of(&load),
 	};
 

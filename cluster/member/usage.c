@@ -5,6 +5,7 @@
  */
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/statvfs.h>
 
 #include "cluster/member/internal.h"
@@ -28,7 +29,7 @@ static void note(struct cluster *cl, uint32_t node, const struct wire_blob *rows
 	of->at_ms = cluster_now_ms();
 	wire_writer_release(&of->rows);
 	wire_writer_init(&of->rows);
-	for (size_t i = 0; i <= CONFIG_FS_MAX && r.p != r.end && wire_get_usage(&r, &u) == 0; i++) {
+	for (size_t i = 0; i < CONFIG_FS_MAX + NR_CLASSES && r.p != r.end && wire_get_usage(&r, &u) == 0; i++) {
 		u.node = node;
 		wire_put_usage(&of->rows, &u);
 	}
@@ -117,6 +118,9 @@ static void log_order(const struct config *c, const struct spreader_order *o)
 
 	if (o->type == CMD_fs_begin_spread)
 		log_info("spread", "%s begins to spread: the cluster has more disks than it has replicas", config_fs_by_id(c, o->cmd.begin.fs)->name);
+	else if (o->type == CMD_fs_choose_class)
+		log_info("spread", "%s gets %s=%s: the cluster has SSDs and hard disks", config_fs_by_id(c, o->cmd.choose.fs)->name,
+			 o->cmd.choose.setting == STORAGE_CLASS ? "class" : "data-class", disk_class_name(o->cmd.choose.value));
 	else if (o->type == CMD_fs_place)
 		log_info("spread", "%s: the replica on %s moves to %s, because %s", config_fs_by_id(c, place->fs)->name,
 			 config_node_by_id(c, place->remove)->name, config_node_by_id(c, place->add)->name, o->reason);
@@ -161,14 +165,14 @@ static void spread(struct cluster *cl, uint64_t now)
 
 struct measure {
 	struct cluster *cl;
-	struct wire_usage disk;
+	struct wire_usage disk[NR_CLASSES];
 };
 
 static void measured(void *arg)
 {
 	struct measure *m = arg;
 
-	m->cl->disk = m->disk;
+	memcpy(m->cl->disk, m->disk, sizeof(m->disk));
 	m->cl->measuring = false;
 	free(m);
 }
@@ -177,11 +181,11 @@ static void measured(void *arg)
 static void measure(void *arg)
 {
 	struct measure *m = arg;
-	bool is_known = m->cl->measure_disks && m->cl->measure_disks(m->cl->disks, &m->disk.bytes, &m->disk.size, &m->disk.files);
+	bool is_known = m->cl->measure_disks && m->cl->measure_disks(m->cl->disks, m->disk);
 	struct statvfs st;
 
 	if (!is_known && statvfs(m->cl->state_dir, &st) == 0)
-		m->disk = (struct wire_usage){ .bytes = (st.f_blocks - st.f_bavail) * st.f_frsize, .size = st.f_blocks * st.f_frsize };
+		m->disk[CLASS_ANY] = (struct wire_usage){ .bytes = (st.f_blocks - st.f_bavail) * st.f_frsize, .size = st.f_blocks * st.f_frsize };
 	if (worker_back(m->cl->worker, measured, m) < 0)
 		free(m);
 }
@@ -202,7 +206,12 @@ static void pack_own(struct cluster *cl, struct wire_writer *w)
 {
 	LOCK_SCOPE(&cl->lock);
 
-	wire_put_usage(w, &cl->disk);
+	wire_put_usage(w, &cl->disk[CLASS_ANY]);
+	for (enum disk_class i = CLASS_SSD; i < NR_CLASSES; i++) {
+		cl->disk[i].fs = USAGE_OF_CLASS(i);
+		if (cl->disk[i].files != cl->disk[CLASS_ANY].files && cl->applied->level >= CONFIG_STORAGE_LEVEL)
+			wire_put_usage(w, &cl->disk[i]);
+	}
 	for (size_t i = 0; i < cl->nr_pos; i++)
 		if (cl->pos[i].usage.fs)
 			wire_put_usage(w, &cl->pos[i].usage);

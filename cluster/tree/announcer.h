@@ -6,7 +6,7 @@
 #ifndef CFS_CLUSTER_TREE_ANNOUNCER_H
 #define CFS_CLUSTER_TREE_ANNOUNCER_H
 
-#include "cluster/config/config_image.h"
+#include "cluster/feed/config_image.h"
 
 struct announcer {
 	struct wire_announcement announcement; /* the latest */

@@ -9,7 +9,7 @@
 #ifndef CFS_CLUSTER_TREE_OVERLAY_H
 #define CFS_CLUSTER_TREE_OVERLAY_H
 
-#include "cluster/config/config_feed.h"
+#include "cluster/feed/config_feed.h"
 #include "cluster/tree/announcer.h"
 #include "cluster/tree/uplink.h"
 

@@ -28,6 +28,7 @@ enum {
 	INODE_SHARES = 2,  /* blocks, on the disk, with a file that it was copied from or to: writing over them takes room */
 	INODE_LINKABLE = 4, /* made by O_TMPFILE, and has not had a name yet */
 	INODE_HIDDEN = 8,  /* It only holds blocks for snapshots, has no name, and counts for nobody. */
+	INODE_PACKED = 16, /* The packer has moved bytes of its beginning into an object. */
 	INODE_ATTR_SHIFT = 8, /* The second byte is attr.flags of wire/fileop.h, without ATTR_XATTRS. */
 };
 /* Of one inode, in all. */

@@ -18,13 +18,15 @@ enum {
 	ERROR_MS = 200,
 	ABANDONED_MS = 2000,
 	IDLE_MS = 10000,
+	RECENT_PARTS = 8,
 };
 
 struct cached_part {
 	struct object_cache *cache;
 	uint32_t fs;
 	struct wire_object object;
-	uint32_t off, len;
+	uint64_t ino; /* that it was fetched for; 0: for all files of a shared object */
+	uint32_t off, len, nr_read;
 	struct object_call *call;
 	int status;
 	uint64_t hash; /* of a whole object */
@@ -138,16 +140,40 @@ static void fetched(void *ctx, int status, struct wire_blob data)
 	p->cache->arrived(p->cache->ctx);
 }
 
+/* Were two other files of that object fetched just now? Then a tree is being read in order. */
+static bool is_read_in_order(const struct object_cache *cache, uint32_t fs,
+			     const struct wire_object_part *part)
+{
+	const struct cached_part *p = cache->parts;
+	uint64_t other = 0;
+
+	for (unsigned i = 0; p && i < RECENT_PARTS && (!i || p != cache->parts); i++) {
+		p = p->prev;
+		if (p->fs != fs || !object_is_same(&p->object, &part->object) ||
+		    p->ino == part->ino)
+			continue;
+		/* The whole object has failed, and its damage may lie in another file. */
+		if (!p->ino)
+			return false;
+		if (other && other != p->ino)
+			return true;
+		other = p->ino;
+	}
+	return false;
+}
+
 static int fetch(struct object_cache *cache, uint32_t fs, const struct wire_object_part *part,
 		 size_t limit, uint64_t min_age_ms)
 {
 	const bool is_tier = part->object.place & PLACE_TIER;
+	const bool is_shared = !is_tier && is_read_in_order(cache, fs, part);
 	struct object_request rq = {
 		.verb = OBJECT_GET,
 		.place = part->object.place,
 		.name = object_name(fs, &part->object),
-		.off = is_tier ? 0 : part->object_off,
-		.len = is_tier ? part->object.size : part->len,
+		.size = part->object.size,
+		.off = is_tier || is_shared ? 0 : part->object_off,
+		.len = is_tier || is_shared ? part->object.size : part->len,
 	};
 	struct cached_part *p;
 
@@ -157,9 +183,12 @@ static int fetch(struct object_cache *cache, uint32_t fs, const struct wire_obje
 	p = malloc(sizeof(*p));
 	if (!p)
 		return -ENOMEM;
-	*p = (struct cached_part){
-		.cache = cache, .fs = fs, .object = part->object, .off = rq.off, .len = rq.len
-	};
+	*p = (struct cached_part){ .cache = cache,
+				   .fs = fs,
+				   .object = part->object,
+				   .ino = is_shared ? 0 : part->ino,
+				   .off = rq.off,
+				   .len = rq.len };
 	if (rq.len == part->object.size)
 		rq.ret_hash = &p->hash;
 	p->status = object_call(cache->client, &rq, fetched, p, &p->call) ?: -EREMOTE;
@@ -178,7 +207,9 @@ int object_cache_borrow(struct object_cache *cache, uint32_t fs,
 		return fetch(cache, fs, part, UNREAD_BYTES, 0);
 	if (!p->status && ret_bytes) {
 		*ret_bytes = p->bytes + (part->object_off - p->off);
-		p->is_read |= part->object_off + part->len == p->off + p->len;
+		p->nr_read += part->len;
+		p->is_read |= p->ino ? part->object_off + part->len == p->off + p->len :
+				       p->nr_read >= p->len / 8 * 7;
 	}
 	return p->status;
 }

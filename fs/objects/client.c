@@ -9,6 +9,7 @@
 #include "cluster/config/config_node.h"
 #include "cluster/config/times.h"
 #include "common/cleanup.h"
+#include "fs/objects/stripe_call.h"
 
 enum {
 	TICK_MS = 100,
@@ -34,9 +35,10 @@ struct object_call {
 	object_done done;
 	void *ctx;
 	struct object_call **handle;
-	/* Without either of these, the timer makes the next attempt or ends the call. */
+	/* Without any of these, the timer makes the next attempt or ends the call. */
 	struct transfer *transfer;
 	struct tier_request *tier_request;
+	struct stripe_call *stripe;
 	uint32_t node; /* of the transfer */
 	bool was_up;
 	uint32_t tried; /* a bit for each member */
@@ -55,12 +57,12 @@ struct object_client {
 	struct volume_space space;
 	struct object_call *calls;
 	uv_timer_t timer;
-	/* By the number of copies. */
+	/* By pool. */
 	struct volume_group {
 		uint64_t refreshed_ms, measured_ms, total, free;
 		size_t next_asked; /* an index of the configuration's filesystems */
 		uint64_t nr_answers; /* when it was measured */
-	} groups[CONFIG_MEMBERS_MAX + 1];
+	} groups[NR_POOLS];
 	uint64_t nr_answers; /* about space */
 };
 
@@ -80,7 +82,7 @@ static const struct config *config_of(const struct object_client *cl)
 
 static bool has_attempt(const struct object_call *call)
 {
-	return call->transfer || call->tier_request;
+	return call->transfer || call->tier_request || call->stripe;
 }
 
 /* A volume's primary sends a put on to all others. */
@@ -100,6 +102,7 @@ static void leave_attempt(struct object_call *call)
 	count_load(call, false);
 	call->nr_loaded = 0;
 	transfer_cancel(&call->transfer);
+	stripe_call_cancel(&call->stripe);
 	if (call->tier_request)
 		call->tier_request->call = NULL;
 	call->tier_request = NULL;
@@ -132,7 +135,8 @@ static void fail_attempt(struct object_call *call, int err)
 
 	leave_attempt(call);
 	call->nr_damaged += err == -EIO;
-	if (call->rq.verb != OBJECT_GET || is_tier || err == -ENOENT || err == -ENOMEM)
+	if (call->rq.verb != OBJECT_GET || is_tier || place_is_stripe(call->rq.place) ||
+	    err == -ENOENT || err == -ENOMEM)
 		call->error = err;
 	if (call->rq.verb == OBJECT_PUT && !is_tier)
 		space_pause_volume(&cl->space, call->rq.place, now_ms(cl) + PAUSE_MS);
@@ -230,10 +234,24 @@ static int ask_volume(struct object_call *call)
 			      &call->transfer);
 }
 
+static bool may_ask(const struct object_client *cl, uint32_t node)
+{
+	return space_node_is_usable(&cl->space, config_of(cl), node, now_ms(cl));
+}
+
+static const struct stripe_client_ops stripe_ops = {
+	object_call, object_call_cancel, object_client_keep_result, object_client_config, may_ask,
+};
+
 static void begin_attempt(struct object_call *call)
 {
-	const int r = call->rq.place & PLACE_TIER ? ask_tier(call) : ask_volume(call);
+	int r;
 
+	if (place_is_stripe(call->rq.place))
+		r = stripe_call_start(call->client, &stripe_ops, &call->rq, transfer_ended, call,
+				      &call->stripe);
+	else
+		r = call->rq.place & PLACE_TIER ? ask_tier(call) : ask_volume(call);
 	if (r < 0) {
 		fail_attempt(call, r);
 		call->error = r;
@@ -268,6 +286,11 @@ void *object_client_keep_result(struct object_client *cl, uint32_t place, struct
 	if (copy)
 		result->p = memcpy(copy, result->p, result->len);
 	return copy;
+}
+
+const struct config *object_client_config(const struct object_client *cl)
+{
+	return config_of(cl);
 }
 
 /* ---- nodes that die ---- */
@@ -332,7 +355,7 @@ static void ask_space(void *ctx, int status, struct rpc_conn *conn)
 
 void object_client_refresh(struct object_client *cl, const struct config_fs *fs, uint64_t age_ms)
 {
-	struct volume_group *g = &cl->groups[fs->copies];
+	struct volume_group *g = &cl->groups[config_fs_pool(fs)];
 	const struct config *c = config_of(cl);
 	const uint64_t now = now_ms(cl);
 
@@ -341,8 +364,11 @@ void object_client_refresh(struct object_client *cl, const struct config_fs *fs,
 	g->refreshed_ms = now;
 	for (size_t i = 0, nr = 0; i < c->nr_fs && nr < QUESTIONS_MAX; i++) {
 		const struct config_fs *volume = &c->fs[g->next_asked++ % c->nr_fs];
+		/* Only primaries store shards. */
+		const bool is_asked = volume->stripe ? !cl->conf.is_mount :
+						       space_is_volume_of(volume, fs);
 
-		for (size_t k = 0; space_is_volume_of(volume, fs) && k < volume->nr_in_sync; k++) {
+		for (size_t k = 0; is_asked && k < volume->nr_in_sync; k++) {
 			const uint32_t node = volume->in_sync[k];
 			struct space_question *a;
 
@@ -369,10 +395,16 @@ uint32_t object_client_choose(struct object_client *cl, const struct space_wish 
 	return space_choose_volume(&cl->space, config_of(cl), wish, now_ms(cl));
 }
 
+uint32_t object_client_choose_stripe(struct object_client *cl, const struct config_fs *fs,
+				     uint32_t size)
+{
+	return space_choose_stripe(&cl->space, config_of(cl), fs, size, now_ms(cl));
+}
+
 void object_client_capacity(struct object_client *cl, const struct config_fs *fs,
 			    uint64_t *ret_total, uint64_t *ret_free)
 {
-	struct volume_group *g = &cl->groups[fs->copies];
+	struct volume_group *g = &cl->groups[config_fs_pool(fs)];
 
 	if (g->nr_answers != cl->nr_answers && now_ms(cl) >= g->measured_ms + TICK_MS) {
 		g->measured_ms = now_ms(cl);

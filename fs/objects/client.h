@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Calls to data volumes and tiers, for one event loop of a mount or of cfsd. */
+/* Calls to data volumes, stripe sets and tiers, for one event loop of a mount or of cfsd. */
 #ifndef CFS_FS_OBJECTS_CLIENT_H
 #define CFS_FS_OBJECTS_CLIENT_H
 
@@ -40,10 +40,14 @@ void object_call_cancel(struct object_call **handle);
  */
 void *object_client_keep_result(struct object_client *cl, uint32_t place, struct wire_blob *result);
 
+const struct config *object_client_config(const struct object_client *cl);
+
 /* Asks for the free space of those disks of FS's volumes whose figures are older than AGE_MS. */
 void object_client_refresh(struct object_client *cl, const struct config_fs *fs, uint64_t age_ms);
 /* As in space.h. The first also keeps the figures fresh. */
 uint32_t object_client_choose(struct object_client *cl, const struct space_wish *wish);
+uint32_t object_client_choose_stripe(struct object_client *cl, const struct config_fs *fs,
+				     uint32_t size);
 void object_client_capacity(struct object_client *cl, const struct config_fs *fs,
 			    uint64_t *ret_total, uint64_t *ret_free);
 bool object_client_is_full(struct object_client *cl, const struct config_fs *fs);

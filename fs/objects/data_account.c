@@ -21,10 +21,30 @@ size_t replicas_ready(const struct config *c, const struct config_fs *fs)
 bool data_must_leave(const struct config *c, const struct config_fs *fs, uint32_t place)
 {
 	const struct config_fs *volume = config_fs_by_id(c, place);
+	struct stripe set;
 
+	if (place_is_stripe(place))
+		return config_stripe_load(c, place, &set) && !config_fs_keeps_stripe(c, fs, &set);
 	if (place & PLACE_TIER)
 		return fs->spread != SPREAD_ON || place != (fs->tier | PLACE_TIER);
 	return volume && !config_fs_spreads_to(fs, volume);
+}
+
+const char *data_place_noun(uint32_t place)
+{
+	if (place & PLACE_TIER)
+		return "tier";
+	return place_is_stripe(place) ? "stripe set" : "data volume";
+}
+
+uint32_t data_place_number(uint32_t place)
+{
+	return place & ~(place_is_stripe(place) ? PLACE_STRIPE : PLACE_TIER);
+}
+
+bool data_place_damage_is_final(uint32_t place)
+{
+	return place & PLACE_TIER || place_is_stripe(place);
 }
 
 bool data_place_is_destroyed(const struct config *c, uint32_t place)
@@ -33,7 +53,8 @@ bool data_place_is_destroyed(const struct config *c, uint32_t place)
 
 	if (place & PLACE_TIER)
 		return tier <= c->last_tier_id && !config_tier_by_id(c, tier);
-	return config_fs_was_destroyed(c, place);
+	return place_is_stripe(place) ? config_stripe_was_destroyed(c, place) :
+					config_fs_was_destroyed(c, place);
 }
 
 static void add_sum(struct data_sum *to, struct data_sum sum)
@@ -41,6 +62,22 @@ static void add_sum(struct data_sum *to, struct data_sum sum)
 	to->bytes += sum.bytes;
 	to->leaving += sum.leaving;
 	to->garbage += sum.garbage;
+}
+
+/* A set that is newer than C had all its slots when it took the bytes. */
+static void add_coded(struct data_account *a, const struct config *c, uint32_t place,
+		      uint64_t bytes)
+{
+	struct stripe set;
+	const bool is_known = config_stripe_load(c, place, &set);
+	const int faults = is_known ? config_stripe_faults(c, &set) : 1;
+
+	a->coded_faults = a->coded ? MIN(a->coded_faults, faults) : faults;
+	a->coded += bytes;
+	a->short_of_shards += faults < (int)CODE_M(set.code) ? bytes : 0;
+	a->unserved += faults < 0 ? bytes : 0;
+	a->fewest_replicas = MIN(a->fewest_replicas, (unsigned)(faults + 1));
+	a->pools |= 1;
 }
 
 static int add_place(struct data_account *a, const struct config *c, const struct config_fs *fs,
@@ -52,6 +89,8 @@ static int add_place(struct data_account *a, const struct config *c, const struc
 				.kind = u->place & PLACE_TIER ? DATA_IN_TIER : DATA_ON_VOLUME,
 				.sum = { .bytes = u->bytes, .garbage = u->garbage } };
 
+	if (place_is_stripe(p.id))
+		p.kind = DATA_CODED;
 	if (data_place_is_destroyed(c, p.id)) {
 		p.kind = DATA_DESTROYED;
 		a->missing += u->bytes;
@@ -60,13 +99,15 @@ static int add_place(struct data_account *a, const struct config *c, const struc
 		p.sum.leaving = data_must_leave(c, fs, p.id) ? u->bytes : 0;
 		add_sum(total, p.sum);
 	}
+	if (p.kind == DATA_CODED && u->bytes)
+		add_coded(a, c, p.id, u->bytes);
 	if (p.kind == DATA_ON_VOLUME && u->bytes) {
 		/* A volume that is newer than C has at least the replica that took the bytes. */
 		p.copies = volume ? volume->copies : fs->copies;
 		p.replicas = volume ? (unsigned)replicas_ready(c, volume) : 1;
 		a->fewest_replicas = MIN(a->fewest_replicas, p.replicas);
 		a->unserved += volume && !node_is_up(c, volume->server) ? u->bytes : 0;
-		a->pools |= 1u << p.copies;
+		a->pools |= UINT64_C(1) << config_fs_pool(volume ?: fs);
 	}
 	return ARRAY_ADD(a->places, a->nr_places, p);
 }
@@ -131,11 +172,8 @@ uint64_t data_account_on_node(const struct data_account *a, const struct config 
 {
 	uint64_t bytes = 0;
 
-	for (size_t i = 0; i < a->nr_places; i++) {
-		const struct config_fs *volume = config_fs_by_id(c, a->places[i].id);
-
-		if (volume && config_fs_is_member(volume, node))
-			bytes += a->places[i].sum.bytes;
-	}
+	for (const struct config_fs *volume = c->fs; volume < c->fs + c->nr_fs; volume++)
+		if (volume->is_data && config_fs_is_member(volume, node))
+			bytes += data_account_at(a, config_volume_place(volume)).bytes;
 	return bytes;
 }

@@ -27,13 +27,17 @@ struct data_account {
 	unsigned own_replicas; /* of the filesystem itself, up and in sync */
 	unsigned fewest_replicas; /* the same, of the worst protected byte in the cluster */
 	struct data_sum volumes, tiers;
-	uint64_t unserved; /* bytes on data volumes whose primary is down */
+	uint64_t coded; /* the part of `volumes` that lies in stripe sets */
+	uint64_t short_of_shards; /* the part of that whose sets have slots that are not ready */
+	int coded_faults; /* The worst of those sets survives so many more; -1: it cannot be read.
+			   */
+	uint64_t unserved; /* bytes whose data volume has no primary, or whose set too few slots */
 	uint64_t missing; /* bytes that no place has any more */
-	unsigned pools; /* the bit 1 << copies for each data volume that has some of the bytes */
+	uint64_t pools; /* the bit 1 << pool for each data volume that has some of the bytes */
 
 	struct data_place {
 		uint32_t id;
-		enum { DATA_ON_VOLUME, DATA_IN_TIER, DATA_DESTROYED } kind;
+		enum { DATA_ON_VOLUME, DATA_CODED, DATA_IN_TIER, DATA_DESTROYED } kind;
 		unsigned copies, replicas; /* of a data volume: as set; up and in sync */
 		struct data_sum sum;
 	} *places;
@@ -54,13 +58,23 @@ static inline uint64_t data_account_leaving(const struct data_account *a)
 struct data_sum data_account_at(const struct data_account *a, uint32_t place);
 /* The bytes on data volumes that have fewer than DUE replicas now. */
 uint64_t data_account_below(const struct data_account *a, unsigned due);
+/* Those, and the coded bytes that lack shards. */
+static inline uint64_t data_account_lacking(const struct data_account *a, unsigned due)
+{
+	return data_account_below(a, due) + a->short_of_shards;
+}
 /* The bytes on data volumes that are set to fewer. They get their replicas only by moving. */
 uint64_t data_account_set_below(const struct data_account *a, unsigned due);
-/* The bytes on data volumes with a replica on NODE. */
+/* The bytes on data volumes with a replica or a shard on NODE. */
 uint64_t data_account_on_node(const struct data_account *a, const struct config *c, uint32_t node);
 
 /* Do the settings of FS want its objects somewhere else than at PLACE? */
 bool data_must_leave(const struct config *c, const struct config_fs *fs, uint32_t place);
+/* For a message: "data volume", "stripe set" or "tier", and the number that follows. */
+const char *data_place_noun(uint32_t place);
+uint32_t data_place_number(uint32_t place);
+/* Does an object that cannot be read there stay so? A data volume may yet repair its damage. */
+bool data_place_damage_is_final(uint32_t place);
 /* True if PLACE has existed, and was removed with whatever it had. */
 bool data_place_is_destroyed(const struct config *c, uint32_t place);
 /* The replicas that are in sync and up. The last ones stay in sync when their nodes die. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * An *object* is an immutable piece of file data. It is stored at a *place*, which is a data volume
- * or a tier. docs/design/spreading.md has the design.
+ * An *object* is an immutable piece of file data. It is stored at a *place*, which is a data
+ * volume, a stripe set or a tier. docs/design/spreading.md has the design.
  */
 #ifndef CFS_FS_OBJECTS_OBJECT_H
 #define CFS_FS_OBJECTS_OBJECT_H
@@ -16,7 +16,7 @@ struct config;
 
 enum { OBJECT_SIZE_MAX = 4 << 20, OBJECT_NAMES_MAX = 256 };
 
-/* A place is the id of a data volume, or that of a tier with this bit. */
+/* A place is the id of a data volume or of a stripe set, or that of a tier with this bit. */
 #define PLACE_TIER (UINT32_C(1) << 31)
 
 /* The simulator replaces these with tiny ones. */
@@ -34,6 +34,15 @@ uint64_t object_hash(const void *bytes, size_t len);
 static inline bool object_is_same(const struct wire_object *a, const struct wire_object *b)
 {
 	return a->writer == b->writer && a->number == b->number;
+}
+
+/* A compressed object is padded, so that a listing still shows most that were cut or replaced. */
+enum { OBJECT_SIZE_MODULUS = 1021 };
+
+static inline bool object_size_fits(uint64_t listed, uint32_t size)
+{
+	return listed == size ||
+	       (listed && listed <= size - size / 8 && !((size - listed) % OBJECT_SIZE_MODULUS));
 }
 
 /* FS-WRITER-NUMBER-COPY in hexadecimal, with fixed widths. No name is ever stored twice. */
@@ -62,12 +71,15 @@ struct object_request {
 		/* Only for the tasks of cfsd/tier: */
 		OBJECT_GET_VERSIONING, /* gives some bytes if the bucket keeps old versions */
 		OBJECT_DELETE_VERSION, /* `data` is the id of a version of `name` */
+		OBJECT_REBUILD, /* only for a stripe set: gives the shard of `slot` */
 		NR_OBJECT_VERBS
 	} verb;
 	uint32_t place;
 	struct object_name name;
 	struct wire_blob data;
 	uint32_t off, len; /* of a GET; a tier always gives the whole object */
+	uint32_t size; /* of the whole object, for a GET from a stripe set */
+	uint8_t slot;
 	bool wants_sizes; /* A tier then lists each name with a space and its size, or -1. */
 	uint64_t *ret_hash; /* may be NULL; gets the hash of the bytes when a PUT or GET succeeds */
 };

@@ -2,9 +2,11 @@
 #include "fs/objects/packing.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <sys/param.h>
 
 #include "common/array.h"
+#include "fs/inode/blocks.h"
 
 /* A chunk in more pieces than this is packed anew. */
 enum { PIECES_MAX = 32 };
@@ -168,4 +170,78 @@ int packing_of_chunk(const struct fs_view *view, uint64_t ino, uint64_t off, uin
 	if (rows.nr + p->nr_parts > PIECES_MAX || (!r && p->size < sizes->smallest_part))
 		r = gather(view, ino, off, &rows, true, p);
 	return r < 0 ? r : r || p->size >= sizes->smallest_part;
+}
+
+/* ---- a quiet file ---- */
+
+static int add_without_holes(const struct fs_view *view, const struct inode *in, uint64_t off,
+			     uint64_t end, struct packing *p)
+{
+	int r = 0;
+
+	for (uint64_t hole = end; !r && off < end; off = hole) {
+		r = blocks_seek(view, in, off, false, &off);
+		if (r < 0 || off >= end)
+			break;
+		r = blocks_seek(view, in, off, true, &hole);
+		if (!r)
+			r = add_range(p, in->ino, off, MIN(hole, end));
+	}
+	return r == -ENXIO ? 0 : r;
+}
+
+/* Adds the bytes from OFF up to the end of ROWS that the filesystem's own replicas have. */
+static int add_own(const struct fs_view *view, const struct inode *in, uint64_t off,
+		   const struct map_rows *rows, struct packing *p)
+{
+	int r = 0;
+
+	for (const struct map_row *row = rows->v; !r && row < rows->v + rows->nr; row++) {
+		if (row->kind == MAP_INLINE)
+			continue;
+		r = add_without_holes(view, in, off, row->off, p);
+		off = row->end;
+	}
+	return r < 0 ? r : add_without_holes(view, in, off, rows->until, p);
+}
+
+/* Adds the own bytes of OFF..END if they are at most MAX. */
+static int add_few(const struct fs_view *view, const struct inode *in, uint64_t off, uint64_t end,
+		   uint32_t max, struct packing *p)
+{
+	struct packing own = { 0 };
+	MAP_ROWS(rows);
+	int r;
+
+	if (off >= MIN(end, in->size))
+		return 0;
+	r = map_list(view, in->ino, off, MIN(end, in->size), SIZE_MAX, &rows) ?:
+		    add_own(view, in, off, &rows, &own);
+	for (size_t i = 0; !r && own.size <= max && i < own.nr_parts; i++)
+		r = add_range(p, in->ino, own.parts[i].off, own.parts[i].off + own.parts[i].len);
+	free(own.parts);
+	return r;
+}
+
+int packing_of_file(const struct fs_view *view, const struct inode *in, struct packing *p)
+{
+	const struct object_sizes *sizes = object_sizes();
+	const uint64_t kept = MAX(sizes->kept, BLOCK_SIZE);
+	const uint64_t first_end = roundup(kept, sizes->chunk);
+	const uint64_t last = MAX(first_end, (in->size - 1) / sizes->chunk * sizes->chunk);
+
+	return add_few(view, in, 0, kept, UINT32_MAX, p)			  ?:
+		       add_few(view, in, kept, first_end, sizes->smallest - 1, p) ?:
+		       add_few(view, in, last, in->size, sizes->smallest - 1, p);
+}
+
+bool packing_leaves_nothing(const struct fs_view *view, const struct inode *in)
+{
+	struct packing own = { 0 };
+	MAP_ROWS(rows);
+	const int r = map_list(view, in->ino, 0, in->size, object_sizes()->rows_at_once, &rows) ?:
+			      add_own(view, in, 0, &rows, &own);
+
+	free(own.parts);
+	return !r && rows.until >= in->size && !own.nr_parts;
 }

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Which bytes become an object: those of a write-back batch, or of a chunk of a backing file. */
+/* Which bytes become an object: those of a write-back batch, of a chunk, or of quiet files. */
 #ifndef CFS_FS_OBJECTS_PACKING_H
 #define CFS_FS_OBJECTS_PACKING_H
 
 #include "fs/kv/txn.h"
 #include "fs/objects/catalog.h"
 #include "fs/objects/map.h"
+
+struct inode;
 
 /* The parts of an object that is not stored yet, so that their `object` is empty. Free `parts`. */
 struct packing {
@@ -34,6 +36,14 @@ int packing_of_extents(struct wire_blob extents, struct packing *p, struct txn *
  */
 int packing_of_chunk(const struct fs_view *view, uint64_t ino, uint64_t off, uint64_t end,
 		     bool is_urgent, struct packing *p);
+
+/*
+ * Adds to P what packing_of_chunk() leaves of the file on the filesystem's own replicas: its
+ * beginning, and what is too little for an object in its first and last chunk. 0 or -errno.
+ */
+int packing_of_file(const struct fs_view *view, const struct inode *in, struct packing *p);
+/* Are all of the file's bytes in objects? False also if it has too many rows to tell at once. */
+bool packing_leaves_nothing(const struct fs_view *view, const struct inode *in);
 
 /* How much space must be needed before an object is worth copying. */
 enum repack_need {

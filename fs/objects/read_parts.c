@@ -39,7 +39,8 @@ static int add_patch(struct listing *l, uint64_t end)
 	if (end <= l->at)
 		return 0;
 	/* The first block may be inline, and not in the backing file. */
-	if (end - l->at > l->patch_bytes || l->covered != l->at || l->at < BLOCK_SIZE) {
+	if (end - l->at > l->patch_bytes || l->covered != l->at ||
+	    (l->at < BLOCK_SIZE && l->in->layout != INODE_FILE)) {
 		advance(l, end, false);
 		return 0;
 	}

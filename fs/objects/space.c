@@ -9,6 +9,7 @@
 
 enum {
 	CANDIDATES_MAX = 64,
+	STRIPE_CANDIDATES_MAX = 16,
 	UNKNOWN_ASK_MS = 1000,
 	REPLICA_ASK_MS = 60000, /* a replica can move to another disk of its node */
 	FILL_ROUNDS = 24,
@@ -193,6 +194,55 @@ uint32_t space_choose_volume(struct volume_space *s, const struct config *c,
 		if (copies > best_copies || (copies == best_copies && cost < best_cost)) {
 			best = volume->id;
 			best_copies = copies;
+			best_cost = cost;
+		}
+	}
+	return best;
+}
+
+/* As cost_of(). Shards may use the reserve, because larger replicas go when they are stored. */
+static double cost_of_stripe(const struct volume_space *s, const struct config *c,
+			     const struct stripe *set, uint32_t size, uint64_t now_ms)
+{
+	const struct space_volume *known = BY_ID_FIND(s->volumes, s->nr_volumes, set->id);
+	const uint32_t len = howmany(size, set->k);
+	double cost = 0;
+
+	if (config_stripe_faults(c, set) < (int)CODE_M(set->code) ||
+	    (known && now_ms < known->paused_until_ms))
+		return 0;
+	for (unsigned i = 0; i < set->width; i++) {
+		const struct config_fs *volume = set->slots[i];
+		const struct space_disk *d = disk_of(s, volume->id, volume->server);
+
+		if (!d || d->free < len + ROOM_LOW ||
+		    !space_node_is_usable(s, c, volume->server, now_ms))
+			return 0;
+		cost += (8 + load_of(s, volume->server)) / (double)MAX(usable_bytes(d), len);
+	}
+	return cost;
+}
+
+uint32_t space_choose_stripe(struct volume_space *s, const struct config *c,
+			     const struct config_fs *fs, uint32_t size, uint64_t now_ms)
+{
+	const size_t first = (size_t)(next_random(s) * (double)c->nr_fs);
+	const uint32_t code = config_fs_code(c, fs);
+	double best_cost = 0;
+	uint32_t best = 0;
+
+	for (size_t i = 0, nr = 0; i < c->nr_fs && nr < STRIPE_CANDIDATES_MAX; i++) {
+		const struct config_fs *volume = &c->fs[(first + i) % c->nr_fs];
+		struct stripe set;
+		double cost;
+
+		if (volume->slot || volume->storage[STORAGE_CODE] != code ||
+		    config_fs_class(volume) != config_fs_data_class(fs) ||
+		    !config_stripe_load(c, volume->stripe, &set))
+			continue;
+		cost = cost_of_stripe(s, c, &set, size, now_ms) * (4 + next_random(s));
+		if (cost > 0 && (!nr++ || cost < best_cost)) {
+			best = set.id;
 			best_cost = cost;
 		}
 	}

@@ -3,7 +3,7 @@
 #ifndef CFS_FS_OBJECTS_SPACE_H
 #define CFS_FS_OBJECTS_SPACE_H
 
-#include "cluster/config/config.h"
+#include "cluster/config/config_stripe.h"
 
 struct room_left;
 
@@ -52,7 +52,7 @@ uint64_t space_with_own(uint64_t volumes_free, const struct room_left *own);
 
 static inline bool space_is_volume_of(const struct config_fs *volume, const struct config_fs *fs)
 {
-	return volume->is_data && volume->copies == fs->copies;
+	return volume->is_data && config_fs_pool(volume) == config_fs_pool(fs);
 }
 
 void volume_space_release(struct volume_space *s);
@@ -71,6 +71,9 @@ void space_pause_volume(struct volume_space *s, uint32_t volume, uint64_t until_
 /* The volume for a new object; 0: none can take it now. */
 uint32_t space_choose_volume(struct volume_space *s, const struct config *c,
 			     const struct space_wish *wish, uint64_t now_ms);
+/* The stripe set for an object of FS; 0: none has all its slots ready, and room. */
+uint32_t space_choose_stripe(struct volume_space *s, const struct config *c,
+			     const struct config_fs *fs, uint32_t size, uint64_t now_ms);
 /* The member to read from, without those in the bits of TRIED. Returns its index, or -1. */
 int space_choose_replica(struct volume_space *s, const struct config *c,
 			 const struct config_fs *volume, uint32_t self, uint32_t tried,

@@ -4,7 +4,7 @@
  * rest of the change, no system call beyond LevelDB's), what follows is in a backing file. A file whose first write goes
  * beyond the head has all of it in the backing file. Bytes never move from one to the other: a power loss can take what was
  * written to files since the last sync, so a move would put at risk what was synced long before. What was never written
- * reads as zeros.
+ * reads as zeros. Only the packer (cfsd/objects/packer.h) ends a head, when a durable object has its bytes.
  */
 #ifndef CFS_FS_CONTENT_H
 #define CFS_FS_CONTENT_H

@@ -61,6 +61,7 @@ struct op_needs {
 	bool remote;		      /* a mount cannot answer it, whatever it owns (own.h) */
 	bool whole;		      /* it reads or limits all inodes, so nobody may own any */
 	bool lists;		      /* its reply tells of inodes that the request does not name */
+	bool tells_space;	      /* its reply says how large the filesystem is, and how much is free */
 	bool restated;		      /* it changes the session's holds or locks, which every session_open states anew */
 	bool local;		      /* it only reads: keys of single inodes, whoever owns them, and `bytes`; so any thread may run it */
 	bool of_snapshot;	      /* it can also run on a snapshot */

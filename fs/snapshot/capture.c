@@ -63,6 +63,32 @@ int capture_keys(const struct snapshots *all, const struct batch *changes, size_
 	return r;
 }
 
+static int note_head(void *last_tag, uint32_t tag, const void *val, size_t len)
+{
+	struct inode in;
+
+	if (val && (inode_decode(0, val, len, &in) < 0 || in.layout != INODE_FILE))
+		*(uint32_t *)last_tag = tag;
+	return 0;
+}
+
+/* A later tag would make the diff of later snapshots show a change. */
+int capture_head(const struct snapshots *all, uint64_t ino, struct batch *versions)
+{
+	const struct meta_key key = *KEY_CONTENT(ino);
+	const struct snapshot *reader;
+	uint32_t tag = 0;
+	const int r = snapshot_newest(all->table) ?
+			      version_each(all, KEY_INODE(ino), 0, note_head, &tag) :
+			      0;
+
+	reader = snapshot_before(all->table, tag + 1);
+	if (r < 0 || !reader || ino >= reader->next_ino)
+		return r;
+	return capture_key(all, reader, &(struct batch_item){ .key = key.b, .klen = key.len },
+			   versions);
+}
+
 struct absence {
 	uint32_t tag;
 	bool is_stored;

@@ -19,6 +19,11 @@ int capture_keys(const struct snapshots *all, const struct batch *changes, size_
 int capture_forget_temporary(const struct snapshots *all, const struct batch *changes,
 			     struct batch *versions);
 /*
+ * The key F of INO is about to go, and its inode gets no version. Adds to VERSIONS what the
+ * snapshots that have an older inode need. There may be no snapshot.
+ */
+int capture_head(const struct snapshots *all, uint64_t ino, struct batch *versions);
+/*
  * A removed file whose backing file a snapshot reads becomes a hidden inode, so nothing is copied.
  * POS is that of TXN's record.
  */

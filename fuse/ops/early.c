@@ -9,6 +9,7 @@
 
 #include "fuse/coherence/pages.h"
 #include "fuse/delegation/tenure.h"
+#include "fuse/objects/object_read.h"
 #include "fuse/request/request.h"
 
 static struct early *place_of(struct fstree *t, uint64_t ino)
@@ -22,6 +23,17 @@ static void clear(struct early *e)
 	*e = (struct early){ 0 };
 }
 
+static bool keep(struct early *e, const struct msg_read_rep *rep)
+{
+	e->bytes = malloc(rep->data.len + rep->parts.len);
+	if (!e->bytes)
+		return false;
+	e->rep = *rep;
+	e->rep.data.p = rep->data.len ? memcpy(e->bytes, rep->data.p, rep->data.len) : NULL;
+	e->rep.parts.p = rep->parts.len ? memcpy(e->bytes + rep->data.len, rep->parts.p, rep->parts.len) : NULL;
+	return true;
+}
+
 static void on_contents(struct request *rq, int status, const void *rep_)
 {
 	const struct msg_read_rep *rep = rep_;
@@ -32,13 +44,8 @@ static void on_contents(struct request *rq, int status, const void *rep_)
 	e->under_way = false;
 	e->reader = NULL;
 	/* Only a short answer has all of the file. */
-	if (!status && rep->data.len && rep->data.len < rq->msg.read.len && (e->bytes = malloc(rep->data.len))) {
-		memcpy(e->bytes, rep->data.p, rep->data.len);
-		e->len = rep->data.len;
-		e->tokens = rep->tokens;
-	} else {
+	if (status || !(rep->parts.len || (rep->data.len && rep->data.len < rq->msg.read.len)) || !keep(e, rep))
 		clear(e);
-	}
 	request_free(rq);
 	if (reader)
 		go(reader);
@@ -63,6 +70,7 @@ void early_ask(struct fstree *t, const struct vnode *in)
 	clear(e);
 	*e = (struct early){ .ino = in->ino, .change = attr.change, .stamp = cache_stamp(t->cache), .under_way = true };
 	rq->msg.read = (struct msg_read_req){ .ino = in->ino, .len = (uint32_t)attr.size + 1 };
+	rq->msg.read.flags = object_read_flags(rq);
 	rq->bytes = rq->msg.read.len;
 	request_call(rq, MSG_read, on_contents);
 }
@@ -86,7 +94,7 @@ static bool is_current(struct fstree *t, const struct early *e)
 	/* Who may store into the pages needs another token, and a write under way may be in them already. */
 	if (in->nr_mappable || in->nr_io > 1 || in->revoke)
 		return false;
-	return fstree_cached_attr(t, e->ino, &attr) && attr.change == e->change && cache_pages_filled(t->cache, e->ino, e->tokens, e->stamp);
+	return fstree_cached_attr(t, e->ino, &attr) && attr.change == e->change && cache_pages_filled(t->cache, e->ino, e->rep.tokens, e->stamp);
 }
 
 bool early_answers(struct request *rq, void (*done)(struct request *rq, int status, const void *rep))
@@ -98,12 +106,12 @@ bool early_answers(struct request *rq, void (*done)(struct request *rq, int stat
 	if (e->ino != rq->ino || e->under_way)
 		return false;
 	*e = (struct early){ 0 };
-	current = want->off < had.len && is_current(rq->t, &had);
+	current = want->off < (had.rep.parts.len ? had.rep.size : had.rep.data.len) && is_current(rq->t, &had);
 	if (current) {
-		const struct wire_blob data = { had.bytes + want->off, MIN(want->len, had.len - (uint32_t)want->off) };
-
+		if (!had.rep.parts.len)
+			had.rep.data = (struct wire_blob){ had.bytes + want->off, MIN(want->len, had.rep.data.len - (uint32_t)want->off) };
 		rq->stamp = had.stamp;
-		done(rq, 0, &(struct msg_read_rep){ .data = data, .tokens = had.tokens });
+		done(rq, 0, &had.rep);
 	}
 	clear(&had);
 	return current;

@@ -24,7 +24,7 @@ struct early {
 	struct request *reader; /* This READ waits for the answer, and GO is called for it then. */
 	void (*go)(struct request *rq);
 	uint8_t *bytes;
-	uint32_t len, tokens;
+	struct msg_read_rep rep; /* Its data and its parts lie in BYTES. */
 };
 
 #endif

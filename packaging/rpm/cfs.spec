@@ -26,7 +26,7 @@ ExclusiveArch:  x86_64 aarch64
 BuildRequires:  gcc gcc-c++ make glibc-static leveldb-devel uthash-devel xxhash-devel /usr/bin/protoc-c
 BuildRequires:  pkgconfig(libquorum)
 BuildRequires:  pkgconfig(fuse3) pkgconfig(libibverbs) pkgconfig(jansson) pkgconfig(libprotobuf-c) pkgconfig(liburcu-bp)
-BuildRequires:  pkgconfig(libuv) pkgconfig(libzstd) pkgconfig(openssl) pkgconfig(raft) >= 0.22
+BuildRequires:  pkgconfig(libisal) pkgconfig(libuv) pkgconfig(libzstd) pkgconfig(openssl) pkgconfig(raft) >= 0.22
 BuildRequires:  pkgconfig(libmicrohttpd) pkgconfig(libmnl) pkgconfig(libnftables)
 BuildRequires:  pkgconfig(expat) pkgconfig(libcurl) pkgconfig(libnl-genl-3.0) pkgconfig(ncursesw)
 Requires:       fuse3 procps-ng util-linux

@@ -3,7 +3,12 @@
 #
 # For the tests that turn spreading on for files that exist. Source it after damage.sh.
 
-start_spreading() { on "$1" cfs fs set "$2" spread-after=1s spread=on >/dev/null; } # NODE FILESYSTEM
+start_spreading() # NODE FILESYSTEM
+{
+	local more=()
+	[[ -z ${CFS_LAB_CODE:-} ]] || more=(class=ssd data-class=ssd pack=on pack-after=1s "code=$CFS_LAB_CODE" code-after=1s)
+	on "$1" cfs fs set "$2" spread-after=1s spread=on "${more[@]}" >/dev/null
+}
 
 spread_bytes() # NODE FILESYSTEM
 {

@@ -105,7 +105,7 @@ cluster: wire common
 	cluster/identity
 	cluster/lease cluster/tree
 	cluster/raft
-	cluster/events
+	cluster/events cluster/feed
 	cluster/config
 	cluster/local
 wire: common

@@ -144,6 +144,11 @@ class Filesystem:
     base: str = None  # the snapshot that it has received last, while it is read-only
     source: object = None  # the filesystem that has sent it
     settings: dict = field(default_factory=dict)  # fields of cfs fs show --json
+    was_packed: bool = False
+
+    @property
+    def is_coded(self):
+        return self.settings.get("code", "off") != "off"
 
     def path(self, snapshot=None, mount="/cluster"):
         return mount + self.junction + (f"/.snapshots/{snapshot}" if snapshot else "")
@@ -166,6 +171,7 @@ class Model:
         self.tiers = {}  # by name: whether it has always had the default grace time
         self.disks = {node: [] for node in nodes}
         self.racks = {}
+        self.has_classes = False
         self.drained = None  # the node, and the command that has emptied it
         self.names = itertools.count(1)
 

@@ -47,9 +47,9 @@ def complete_scrub(w, name):
     return eventually(scrub)
 
 
-def lacks_only_parts(got, expected, snapshot):
-    """The attributes and a live file's first MiB stay on the replicas. A snapshot's old blocks spread together."""
-    kept = 2 if snapshot else 3
+def lacks_only_parts(got, expected, is_all_spread):
+    """The attributes stay on the replicas. So does the first MiB, unless it is packed or a snapshot's."""
+    kept = 2 if is_all_spread else 3
     return (got and expected and len(got) == len(expected) and got[:kept] == expected[:kept] and
             all(g in (e, UNREADABLE) for g, e in zip(got, expected)))
 
@@ -68,15 +68,19 @@ def read_everything(w, filesystems, after_loss=False):
         for path in sorted({*files, *tree.paths()}):
             got, expected = files.get(path), tree.inodes[path].summary() if path in tree.inodes else None
             if got != expected:
-                require(after_loss and lacks_only_parts(got, expected, snapshot),
+                require(after_loss and lacks_only_parts(got, expected, snapshot or fs.was_packed),
                         f"{fs.path(snapshot)}/{path} is {got}, expected {expected} (mode, owner, CRC of each MiB)")
                 damaged.append((fs, snapshot, path))
     return damaged
 
 
+def replicated_volumes(w):
+    return [volume for volume in w.lab.query("fs volumes") if "stripe" not in volume]
+
+
 def weakest_nodes_if_healthy(w, copies):
     """The worst nodes to lose are those of the fullest data volume with fewer replicas."""
-    weak = [v for v in w.lab.query("fs volumes") if v.get("bytes") and len(v["in_sync"]) < copies]
+    weak = [v for v in replicated_volumes(w) if v.get("bytes") and len(v["in_sync"]) < copies]
     w.lab.run("cfs", "status", "--check")
     return max(weak, key=lambda v: v["bytes"])["in_sync"] if weak else []
 
@@ -161,7 +165,11 @@ def check_df(w, fs):
     least, most = min(map(min, free)), min(map(max, free))
     if spreads:
         most = capacity([sum(disks) for disks in free], fs.copies)
-        least = least if w.model.racks else most
+        least = least if w.model.racks or w.model.has_classes else most
+    if spreads and fs.is_coded:
+        k, m = map(int, fs.settings["code"].split("+"))
+        coded = k * capacity([sum(disks) for disks in free], k + m)
+        least, most = min(least, coded), max(most, coded)
     [df] = w.lab.agent("df", fs.path())
     require_between(f"the available space in df {fs.path()}", df["available"], 0.65 * least, most + MIB)
     require_between(f"the used space in df {fs.path()}", df["used"], 0, df["size"] - df["available"])

@@ -117,7 +117,7 @@ def recover_from_loss(w):
 @step(1, moves_data=True)
 def lose_volume(w):
     rules.await_healthy(w)
-    name = w.pick(v["name"] for v in w.lab.query("fs volumes") if v.get("bytes") and not v["pending"])
+    name = w.pick(v["name"] for v in rules.replicated_volumes(w) if v.get("bytes") and not v["pending"])
     # The command takes a volume with one working replica, so the quorum stays.
     nodes = w.lab.query(f"fs show {name}")["in_sync"][1:w.model.max_copies]
     w.lab.kill(nodes)

@@ -63,7 +63,7 @@ def node_replace(w):
     """A node dies with all its disks, and an empty machine takes its name."""
     needs(not w.model.drained)
     node = w.pick(w.lab.nodes)
-    if any(row["copies_due"] == 1 for row in w.lab.query("fs list") + w.lab.query("fs volumes")):
+    if any(row["copies_due"] == 1 for row in w.lab.query("fs list") + rules.replicated_volumes(w)):
         empty(w, node, "drain")
     rules.await_healthy(w)
     w.lab.kill([node])

@@ -32,6 +32,12 @@ enum object_count {
 	COUNT_TIER_PUTS,
 	COUNT_TIER_GETS,
 	COUNT_REPACKS,
+	COUNT_PACKS, /* the first of those that only `storage+` has */
+	COUNT_PACKED_HEADS,
+	COUNT_CODED,
+	COUNT_DECODES,
+	COUNT_REBUILT,
+	COUNT_DISK_MOVES,
 	NR_OBJECT_COUNTS
 };
 

@@ -7,6 +7,7 @@
 #   torture.sh --crossed [--minutes M] [--seed S] [--disk ext4|xfs] [--pair FAULT/EVENT[/REPLICAS]]...
 #
 # With --spread, or CFS_LAB_SPREAD=1, the filesystems of either form spread, and have large files too.
+# With CFS_LAB_CODE=K+M as well, those of the first form are packed and coded.
 #
 # The second form crosses disk faults with events, one pair at a time (tests/lib/crossed.sh).  The rest is about the first.
 #

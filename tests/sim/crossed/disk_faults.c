@@ -18,10 +18,7 @@ enum { REDO_SLOT_BYTES = 64 << 20, REDO_HEADS_BYTES = 40 + 25 };
 
 static struct disk_file *replica_file(const struct stage *s, const struct node *n, const char *path)
 {
-	char replica[16];
-
-	snprintf(replica, sizeof(replica), "fs/%u", s->target);
-	return disk_lookup(disk_lookup(n->disk->root, replica), path);
+	return disk_lookup(node_replica_dir(n, s->target), path);
 }
 
 /* As tally_harm(). Objects are not told apart by their age. */
@@ -126,15 +123,15 @@ static void damage_backing_file(struct stage *s, const struct node *n, enum mann
 }
 
 /* It is found by its bytes, because a look at the keys could tell the product of other damage. */
-static struct disk_file *find_object_file(struct disk_file *f, const struct known_object *o)
+static struct disk_file *find_object_file(struct disk_file *f, struct wire_blob stored)
 {
 	struct disk_file *found = NULL;
 	uint8_t bytes[PIECE_BYTES];
 
 	for (const struct disk_name *e = f->names; e && !found; e = e->next)
-		found = find_object_file(e->file, o);
-	if (f->size == o->size && disk_read(f, bytes, PIECE_BYTES, DISK_PAGE) == PIECE_BYTES &&
-	    !memcmp(bytes, o->bytes + DISK_PAGE, PIECE_BYTES))
+		found = find_object_file(e->file, stored);
+	if (f->size == stored.len && disk_read(f, bytes, PIECE_BYTES, DISK_PAGE) == PIECE_BYTES &&
+	    !memcmp(bytes, (const uint8_t *)stored.p + DISK_PAGE, PIECE_BYTES))
 		return f;
 	return found;
 }
@@ -144,18 +141,21 @@ static void damage_object(struct stage *s, const struct node *n, enum manner man
 {
 	struct disk_file *dir = replica_file(s, n, "data"), *f;
 	const bool is_same = s->hit_object && stage_between(s, 0, 1);
+	const struct config_fs *volume = config_fs_by_id(s->run->config, s->target);
 	unsigned nr = 0;
 
 	for (struct known_object *o = objects_first(); o && !is_same; o = o->next)
-		if (o->place == s->target && o->is_acknowledged && !o->deleted_epoch &&
-		    o->size > DISK_PAGE && !stage_between(s, 0, nr++))
+		if (o->is_acknowledged && !o->deleted_epoch &&
+		    objects_stored(o, volume).len > DISK_PAGE && !stage_between(s, 0, nr++))
 			s->hit_object = o;
-	f = dir && s->hit_object ? find_object_file(dir, s->hit_object) : NULL;
+	f = dir && s->hit_object ? find_object_file(dir, objects_stored(s->hit_object, volume)) :
+				   NULL;
 	if (!f)
 		return;
 	/* Objects of the same range may be equal there. */
 	for (struct known_object *o = objects_first(); o; o = o->next)
-		if (o->place == s->target && find_object_file(f, o))
+		if (objects_stored(o, volume).len > DISK_PAGE &&
+		    find_object_file(f, objects_stored(o, volume)))
 			volumes_harm_object(s, n->p.node_id, o);
 	damage(s, f, manner, DISK_PAGE, f->size);
 }

@@ -227,6 +227,8 @@ static void check_restart(struct stage *s, const struct status *before)
 	world_log(s->w, 0, "crossed: no damage remains, and all nodes restart");
 	for (uint32_t id = 1; id <= SIM_NODES; id++) {
 		disk_walk(stage_node(s, id)->disk->root, disk_sync);
+		if (stage_node(s, id)->added)
+			disk_walk(stage_node(s, id)->added->root, disk_sync);
 		node_lose_power(stage_node(s, id), stage_between(s, 10, 50) * MS);
 	}
 	settle(s);

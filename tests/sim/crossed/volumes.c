@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * The tally of the data volumes: which nodes have a good copy of each object. When an object has
- * none, the blocks whose pieces it holds may give EIO.
+ * none, or fewer than K shards, the blocks whose pieces it holds may give EIO.
  */
 #include "tests/sim/crossed/stage.h"
 #include "tests/sim/oracle/objects.h"
@@ -9,7 +9,8 @@
 static void keep_only(struct stage *s, struct known_object *o, unsigned nodes)
 {
 	o->holders &= nodes;
-	if (o->holders || !o->is_acknowledged)
+	if ((unsigned)__builtin_popcount(o->holders) >= (CODE_K(o->code) ?: 1) ||
+	    !o->is_acknowledged)
 		return;
 	s->tally->has_lost_last_copy = true;
 	for (size_t at = 0; at + PIECE_BYTES <= o->size; at += PIECE_BYTES)
@@ -47,9 +48,19 @@ void volumes_follow(struct stage *s)
 
 void volumes_note_object(struct stage *s, struct known_object *o)
 {
+	const struct config *c = s->run->config;
+	unsigned bad = 0;
+
 	volumes_follow(s);
-	o->holders = s->volumes[replica_index(o->place)].in_sync;
-	keep_only(s, o, ~s->volumes[replica_index(o->place)].bad);
+	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++) {
+		const struct volume_tally *v = &s->volumes[replica_index(fs->id)];
+
+		if (config_volume_place(fs) != o->place)
+			continue;
+		o->holders |= v->in_sync;
+		bad |= v->bad & (fs->stripe ? v->members : ~0U);
+	}
+	keep_only(s, o, ~bad);
 }
 
 void volumes_harm_object(struct stage *s, uint32_t node, struct known_object *o)
@@ -61,12 +72,14 @@ void volumes_harm_object(struct stage *s, uint32_t node, struct known_object *o)
 
 void volumes_harm(struct stage *s, uint32_t node, uint32_t volume, bool lasts)
 {
+	const struct config_fs *fs = config_fs_by_id(s->run->config, volume);
+
 	volumes_follow(s);
 	for (uint32_t i = 0; lasts && i < REPLICAS_MAX; i++)
 		if (!volume || i == replica_index(volume))
 			s->volumes[i].bad |= NODE_BIT(node);
 	for (struct known_object *o = objects_first(); o; o = o->next)
-		if (!volume || o->place == volume)
+		if (!volume || o->place == (fs ? config_volume_place(fs) : volume))
 			keep_only(s, o, ~NODE_BIT(node));
 }
 

@@ -9,11 +9,11 @@ static enum object_step struck_at;
 static uint64_t calm_until;
 
 /* Chance would rarely keep the later step on all disks, and the earlier one on none. */
-static void keep_only_last_step(struct disk *d)
+static void keep_only_last_step(const struct node *node)
 {
-	struct disk_file *own = disk_lookup(d->root, "fs/1");
+	struct disk_file *own = node_replica_dir(node, SIM_FS);
 
-	d->loses_all = true;
+	own->disk->loses_all = true;
 	if (struck_at != STEP_DELETE) {
 		disk_walk(disk_find(own, "meta"), disk_sync);
 		return;
@@ -30,7 +30,7 @@ static void black_out(void *run)
 
 	for (unsigned i = 0; i < SIM_NODES && !r->over; i++) {
 		if (is_worst)
-			keep_only_last_step(r->nodes[i]->disk);
+			keep_only_last_step(r->nodes[i]);
 		node_lose_power(r->nodes[i], world_between(&r->sim.world, 10 * MS, 100 * MS));
 	}
 }

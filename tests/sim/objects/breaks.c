@@ -1,5 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Broken rules of objects (docs/design/spreading.md). */
+#include "cfsd/disks/disk_choice.h"
+#include "cfsd/disks/replica_copy.h"
+#include "cfsd/objects/shard_fill.h"
+#include "fs/snapshot/capture.h"
 #include "tests/sim/os/breaks.h"
 
 #include "cfsd/objects/job.h"
@@ -118,4 +122,77 @@ int __wrap_job_stamp(struct volume *v, uint64_t ino)
 
 	return breaks_on(MOVE_UNSTAMPED) ? inode_load_stored(store_view(v->store), ino, &in) :
 					   __real_job_stamp(v, ino);
+}
+
+/* ---- packing ---- */
+
+void breaks_before_packing(struct volume *v)
+{
+	struct pack_job *jobs = v->serving->objects.packer.jobs;
+	struct inode in;
+
+	for (struct pack_job *job = jobs; breaks_on(CHANGED_FILE_PACKED) && job < jobs + PACK_JOBS;
+	     job++) {
+		for (struct packed_file *f = job->files; f < job->files + job->nr_files; f++) {
+			if (!f->is_read || inode_load_stored(store_view(v->store), f->ino, &in) < 0)
+				continue;
+			f->change = in.change;
+			f->stamp = in.stamp;
+		}
+	}
+}
+
+WRAPS(capture_head);
+int __wrap_capture_head(const struct snapshots *all, uint64_t ino, struct batch *versions)
+{
+	return breaks_on(HEAD_NOT_KEPT) ? 0 : __real_capture_head(all, ino, versions);
+}
+
+WRAPS(packing_leaves_nothing);
+bool __wrap_packing_leaves_nothing(const struct fs_view *view, const struct inode *in)
+{
+	return breaks_on(BACKING_FILE_DROPPED) || __real_packing_leaves_nothing(view, in);
+}
+
+/* ---- coding ---- */
+
+WRAPS(object_call);
+
+int breaks_call_slot(struct object_client *cl, const struct config_fs *volume,
+		     const struct object_request *rq, object_done done, void *ctx,
+		     struct object_call **handle)
+{
+	struct object_request sent = *rq;
+
+	if (rq->verb == OBJECT_PUT && volume->slot == CODE_K(SIM_CODE) &&
+	    breaks_on(PARITY_NOT_STORED))
+		sent = (struct object_request){ .verb = OBJECT_DELETE, .place = rq->place };
+	return __real_object_call(cl, &sent, done, ctx, handle);
+}
+
+WRAPS(shard_fill_step);
+void __wrap_shard_fill_step(struct volume *v)
+{
+	struct shard_fill *f = &v->serving->objects.fill;
+
+	if (breaks_on(SLOT_WHOLE_UNFILLED) && f->is_listing && !f->list.call)
+		f->list.result.len = 0;
+	__real_shard_fill_step(v);
+}
+
+/* ---- classes ---- */
+
+WRAPS(disk_choice_narrow);
+bool __wrap_disk_choice_narrow(struct disk_space space[DISKS_MAX], enum disk_class wanted,
+			       uint64_t bytes)
+{
+	return __real_disk_choice_narrow(space, breaks_on(CLASS_IGNORED) ? CLASS_ANY : wanted,
+					 bytes);
+}
+
+WRAPS(replica_copy_changes);
+int __wrap_replica_copy_changes(struct replica_copy *c, bool is_closed)
+{
+	objects_run()->sim.changes.objects[COUNT_DISK_MOVES] += is_closed;
+	return __real_replica_copy_changes(c, is_closed && !breaks_on(MOVED_WITHOUT_LOG));
 }

@@ -3,10 +3,13 @@
 #ifndef CFS_TESTS_SIM_OBJECTS_OBJECTS_H
 #define CFS_TESTS_SIM_OBJECTS_OBJECTS_H
 
+#include "fs/objects/client.h"
 #include "tests/sim/oracle/maps.h"
 #include "tests/sim/os/run.h"
 
-enum { SIM_TIER = 1 };
+struct volume;
+
+enum { SIM_TIER = 1, SIM_CODE = CODE_OF(2, 1) };
 
 /* ---- setup.c ---- */
 /* Chooses the sizes and waits. At the newest level it adds the data volumes to C. */
@@ -20,6 +23,18 @@ bool objects_are_whole(const struct run *r);
 /* An administrator starts sweeps, and turns spreading and the tier off and on. */
 void settings_start(struct run *r);
 void settings_sweep_now(struct run *r);
+
+/* ---- disks.c: the second disk of each node, in most seeds of `storage+` ---- */
+void disks_configure(struct run *r, struct config *c);
+/* NULL: the nodes of this seed have one disk. */
+struct disk *disks_add(struct run *r, uint32_t node);
+/* In the node's process, before cfsd starts. */
+void disks_start(struct node *n);
+bool disks_may_change(const struct run *r);
+/* Is DIR a copy that a move has left, or has not finished? */
+bool disks_is_old_copy(const struct node *n, const char *dir);
+/* Each replica lies on its class of disk, and on no other. */
+bool disks_have_their_classes(const struct run *r);
 
 /* ---- watch.c ---- */
 /* The running node has recovered S, which may be a replica of any filesystem. */
@@ -46,5 +61,10 @@ void objects_bring_back(struct run *r);
 /* ---- breaks.c ---- */
 /* Is the sync that the running primary begins to leave out the backing file? */
 bool breaks_skip_write_back_sync(void);
+void breaks_before_packing(struct volume *v);
+/* As object_call(), to the shard volume VOLUME. */
+int breaks_call_slot(struct object_client *cl, const struct config_fs *volume,
+		     const struct object_request *rq, object_done done, void *ctx,
+		     struct object_call **handle);
 
 #endif

@@ -23,12 +23,13 @@ static bool has_key(const struct store *s, uint8_t kind)
 }
 
 /* The surveys find each of the named ones, so the number tells whether there are others. */
-static bool has_stray_inode(const struct store *root, uint32_t volume, const struct store *s)
+static bool has_stray_inode(const struct store *root, const struct config_fs *volume,
+			    const struct store *s)
 {
 	uint64_t nr_named = 0;
 
 	for (const struct known_object *o = objects_first(); o; o = o->next)
-		nr_named += o->place == volume && !o->deleted_epoch &&
+		nr_named += o->place == config_volume_place(volume) && !o->deleted_epoch &&
 			    maps_name_object(root, o->name.text);
 	return store_view(s)->counters.nr_inodes > nr_named + 1;
 }
@@ -60,8 +61,10 @@ static const char *find_leftover(const struct run *r)
 		return "a map of a filesystem that does not spread";
 	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++)
 		if (fs->is_data &&
-		    (!is_in_step(r, fs) || has_stray_inode(root, fs->id, replica_of(r, fs, 0))))
+		    (!is_in_step(r, fs) || has_stray_inode(root, fs, replica_of(r, fs, 0))))
 			return "an object without a row";
+	if (!disks_have_their_classes(r))
+		return "a replica on the wrong class of disk";
 	for (const struct known_object *o = objects_first(); o; o = o->next)
 		if (o->is_in_tier && (!c->fs->tier || !maps_name_object(root, o->name.text)))
 			return "an object in the tier";
@@ -74,14 +77,14 @@ static void survey(struct run *r)
 
 	for (size_t i = 0; i < c->fs->nr_members; i++) {
 		maps_survey(&r->sim, c->fs->members[i], replica_of(r, c->fs, i), UINT64_MAX);
-		if (i)
+		/* Packing leaves more blocks under rows. No scrub reads those, so they may rot. */
+		if (i && !(r->scenario.storage && r->scenario.rots))
 			maps_compare_hidden(&r->sim, replica_of(r, c->fs, 0),
 					    replica_of(r, c->fs, i));
 	}
 	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++)
 		for (size_t i = 0; fs->is_data && i < fs->nr_members; i++)
-			objects_survey_volume(&r->sim, fs->members[i], fs->id,
-					      replica_of(r, fs, i));
+			objects_survey_volume(&r->sim, fs->members[i], fs, replica_of(r, fs, i));
 }
 
 /* A restore may have made the tier read-only, and a wrong clock can stretch its grace time. */

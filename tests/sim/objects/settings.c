@@ -1,11 +1,17 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* An administrator who starts sweeps, and turns spreading and the tier off and on. */
+/* An administrator who starts sweeps, and changes spreading, the tier, the code and the classes. */
 #include "tests/sim/objects/objects.h"
 #include "tests/sim/os/console.h"
 
 enum { LOOK_MS = 100, OUTAGE_MS = 2000 };
 /* The chances at each look. */
-enum { OFF_PPM = 20000, ON_PPM = 200000, SWEEP_PPM = 200000, OUTAGE_PPM = 20000 };
+enum {
+	OFF_PPM = 20000,
+	ON_PPM = 200000,
+	SWEEP_PPM = 200000,
+	OUTAGE_PPM = 20000,
+	STORAGE_PPM = 60000
+};
 
 void settings_sweep_now(struct run *r)
 {
@@ -29,6 +35,22 @@ static void order(struct run *r, const char *what, enum config_cmd type, const v
 	console_begin(r, (uint32_t)world_between(&r->sim.world, 1, SIM_NODES), MSG_fs_order, &req);
 }
 
+static void change_storage(struct run *r)
+{
+	const uint32_t *now = r->config->fs[0].storage;
+	struct cmd_fs_set_storage cmd = { SIM_FS, STORAGE_CODE, SIM_CODE };
+	struct world *w = &r->sim.world;
+
+	if (now[STORAGE_CODE] && world_chance(w, 300000)) {
+		cmd.value = CODE_OFF;
+	} else if (now[STORAGE_CODE] && disks_may_change(r)) {
+		cmd.setting = world_chance(w, 500000) ? STORAGE_CLASS : STORAGE_DATA_CLASS;
+		cmd.value = now[cmd.setting] == CLASS_SSD ? CLASS_HDD : CLASS_SSD;
+	}
+	world_log(w, 0, "storage setting %u becomes %#x", cmd.setting, cmd.value);
+	order(r, "storage", CMD_fs_set_storage, &cmd);
+}
+
 static void act(struct run *r)
 {
 	const struct config_fs *fs = &r->config->fs[0];
@@ -42,6 +64,8 @@ static void act(struct run *r)
 	else if (r->config->nr_tiers && world_chance(w, fs->tier ? OFF_PPM : ON_PPM))
 		order(r, fs->tier ? "tier=none" : "tier=cold", CMD_fs_set_tier,
 		      &(struct cmd_fs_set_tier){ SIM_FS, fs->tier ? 0 : SIM_TIER, 1 });
+	else if (r->scenario.storage && world_chance(w, STORAGE_PPM))
+		change_storage(r);
 	else if (world_chance(w, SWEEP_PPM))
 		settings_sweep_now(r);
 }

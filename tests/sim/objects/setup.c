@@ -60,6 +60,24 @@ static void add_tier(struct config *c)
 	c->fs[0].cold_after_s = COLD_AFTER_S;
 }
 
+/* The three nodes can hold the code 2+1. */
+static void add_storage(struct config *c)
+{
+	const uint32_t stripe = PLACE_STRIPE | (c->nr_volumes_made + 1);
+
+	for (uint8_t slot = 0; slot < SIM_NODES; slot++) {
+		add_volume(c, slot, 1);
+		c->fs[c->nr_fs - 1].stripe = stripe;
+		c->fs[c->nr_fs - 1].slot = slot;
+		c->fs[c->nr_fs - 1].storage[STORAGE_CODE] = SIM_CODE;
+		c->fs[c->nr_fs - 1].lacks_shards = true;
+	}
+	c->fs[0].storage[STORAGE_CODE] = SIM_CODE;
+	c->fs[0].storage[STORAGE_PACK] = PACK_ON;
+	sizes.kept = CONTENT_HEAD * (uint32_t)world_between(&run->sim.world, 1, 3);
+	disks_configure(run, c);
+}
+
 void objects_configure(struct run *r, struct config *c)
 {
 	struct world *w = &r->sim.world;
@@ -84,13 +102,16 @@ void objects_configure(struct run *r, struct config *c)
 		add_volume(c, POOL_VOLUMES, SIM_NODES - 1);
 	if (!r->scenario.is_crossed && world_chance(w, 300000))
 		add_tier(c);
+	if (r->scenario.storage)
+		add_storage(c);
 }
 
 bool objects_are_whole(const struct run *r)
 {
 	for (const struct config_fs *fs = r->config->fs; fs < r->config->fs + r->config->nr_fs;
 	     fs++) {
-		if (fs->is_data && fs->nr_in_sync < MAX(fs->copies, fs->nr_members))
+		if (fs->is_data &&
+		    (fs->lacks_shards || fs->nr_in_sync < MAX(fs->copies, fs->nr_members)))
 			return false;
 		for (size_t i = 0; fs->is_data && i < fs->nr_members; i++)
 			if (!r->nodes[fs->members[i] - 1]
@@ -109,6 +130,7 @@ bool __wrap_spreader_step(struct spreader *s, const struct config *c, const stru
 	if (run)
 		s->since_ms = now_ms - MIN(now_ms, SPREADER_WARM_MS);
 	return __real_spreader_step(s, c, all, now_ms, ret_order) &&
+	       ret_order->type != CMD_stripe_make && ret_order->type != CMD_stripe_retire &&
 	       (ret_order->type != CMD_volume_make ||
 		(run && config_nr_volumes(c, 0) < POOL_VOLUMES));
 }
@@ -127,10 +149,17 @@ bool __wrap_chunk_queue_take(struct chunk_queue *q, uint64_t quiet_ms, uint64_t 
 				       ret_ino, ret_index);
 }
 
+WRAPS(job_quiet_ms);
+uint64_t __wrap_job_quiet_ms(uint64_t seconds)
+{
+	return MIN(__real_job_quiet_ms(seconds), longest_quiet_ms);
+}
+
 WRAPS(key_pass_begin);
 bool __wrap_key_pass_begin(struct volume *v, struct key_pass *pass, uint8_t kind, uint64_t pause_ms)
 {
-	if (run && pause_ms <= JOB_RETRY_MS)
+	if (run && (pause_ms <= JOB_RETRY_MS ||
+		    (run->scenario.storage && pass == &v->serving->objects.relocation.pass)))
 		pause_ms = MIN(pause_ms, longest_pause_ms);
 	return __real_key_pass_begin(v, pass, kind, pause_ms);
 }

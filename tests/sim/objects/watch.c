@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cfsd/objects/packer.h"
 #include "cfsd/objects/repack.h"
 #include "cfsd/objects/spreading.h"
 #include "common/bytes.h"
@@ -21,8 +22,8 @@ enum { SURVEY_RECORDS = 4 };
 /* By node: the epoch in which it last began to serve the root filesystem. */
 static uint64_t served_epoch[SIM_NODES + 1];
 
-/* The thread that is in the repack jobs. */
-static const struct task *repacking;
+/* The threads that are in those jobs. */
+static const struct task *repacking, *packing;
 
 static void count(enum object_count what)
 {
@@ -47,6 +48,8 @@ static void note_stored(struct known_object *o)
 	o->is_acknowledged = true;
 	if (o->place & PLACE_TIER)
 		count(COUNT_TIER_PUTS);
+	else if (o->code)
+		count(COUNT_CODED);
 	else
 		count(is_mount() ? COUNT_UPLOADS : COUNT_MOVES);
 	if (objects_run()->scenario.is_crossed)
@@ -55,7 +58,8 @@ static void note_stored(struct known_object *o)
 
 static void call_done(void *ctx, int status, struct wire_blob result)
 {
-	static const char *const verbs[] = { "put", "get", "delete", "list" };
+	static const char *const verbs[] = { "put", "get", "delete",
+					     "list", [OBJECT_REBUILD] = "rebuild" };
 	struct watched_call *c = ctx;
 
 	world_log(os_self->w, os_self->proc, "object: %s %s at %#x: %d", verbs[c->rq.verb],
@@ -64,6 +68,8 @@ static void call_done(void *ctx, int status, struct wire_blob result)
 		note_stored(objects_find(c->rq.name.text));
 	else if (!status && c->rq.verb == OBJECT_GET && c->rq.place & PLACE_TIER)
 		count(COUNT_TIER_GETS);
+	else if (!status && c->rq.verb == OBJECT_REBUILD)
+		count(COUNT_REBUILT);
 	else if (!status && c->rq.verb == OBJECT_GET)
 		count(is_mount() ? COUNT_DIRECT_READS : COUNT_FETCHES);
 	c->done(c->ctx, status, result);
@@ -89,13 +95,18 @@ WRAPS(object_call);
 int __wrap_object_call(struct object_client *cl, const struct object_request *rq, object_done done,
 		       void *ctx, struct object_call **handle)
 {
-	struct watched_call *c = malloc(sizeof(*c));
+	const struct config_fs *volume = config_fs_by_id(object_client_config(cl), rq->place);
 	struct run *r = objects_run();
+	struct watched_call *c;
 
+	/* The call to the whole stripe set is watched. */
+	if (volume && volume->stripe)
+		return breaks_call_slot(cl, volume, rq, done, ctx, handle);
+	c = malloc(sizeof(*c));
 	assert(c && r);
 	*c = (struct watched_call){ *rq, done, ctx };
 	if (rq->verb == OBJECT_PUT) {
-		objects_add(&r->sim, rq);
+		objects_add(&r->sim, object_client_config(cl), rq);
 		ambush_consider(r, is_mount() ? STEP_UPLOAD : STEP_PUT);
 	} else if (rq->verb == OBJECT_DELETE) {
 		note_deletion(r, rq->data);
@@ -140,10 +151,13 @@ void watch_recovered(struct store *s)
 	if (!objects_run() || n->run->scenario.is_crossed || rot_strikes(n))
 		return;
 	os_self->is_watched = true;
-	for (uint32_t i = 1; i < REPLICAS_MAX; i++)
-		if (n->replicas[i].store == s)
-			objects_survey_volume(&n->run->sim, n->p.node_id, CONFIG_VOLUME_BASE + i,
-					      s);
+	for (uint32_t i = 1; i < REPLICAS_MAX; i++) {
+		const struct config_fs *volume = config_fs_by_id(n->run->config,
+								 CONFIG_VOLUME_BASE + i);
+
+		if (n->replicas[i].store == s && volume && !volume->lacks_shards)
+			objects_survey_volume(&n->run->sim, n->p.node_id, volume, s);
+	}
 	os_self->is_watched = false;
 }
 
@@ -186,6 +200,8 @@ void watch_applied(struct store *s, const struct record *rec)
 		has_objects |= kind == META_PLACE;
 		if (kind == META_MAP_ROW)
 			note_row(n->run, &it);
+		else if (kind == META_CONTENT && packing == os_task)
+			count(COUNT_PACKED_HEADS);
 		else if (kind == META_MAP_CUT && !it.val)
 			count(COUNT_CUTS);
 		else if (kind == META_GARBAGE && it.val && is_swept(&it))
@@ -196,8 +212,27 @@ void watch_applied(struct store *s, const struct record *rec)
 		survey_maps(s, rec->pos.epoch);
 	if (has_rows && repacking == os_task)
 		count(COUNT_REPACKS);
+	if (has_rows && packing == os_task)
+		count(COUNT_PACKS);
 	if (has_rows)
 		ambush_consider(n->run, STEP_ROW);
+}
+
+WRAPS(packer_step);
+void __wrap_packer_step(struct volume *v)
+{
+	packing = os_task;
+	breaks_before_packing(v);
+	__real_packer_step(v);
+	packing = NULL;
+}
+
+WRAPS(erasure_compute);
+int __wrap_erasure_compute(uint32_t code, const uint8_t *const known[CODE_WIDTH_MAX],
+			   uint8_t *const wanted[CODE_WIDTH_MAX], uint32_t len)
+{
+	count(COUNT_DECODES);
+	return __real_erasure_compute(code, known, wanted, len);
 }
 
 WRAPS(repack_step);

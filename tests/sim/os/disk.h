@@ -14,6 +14,9 @@
 /* Node N's disk is mounted at DISK_MOUNTS "N". No real machine has that: a call that is not caught fails and harms nothing. */
 #define DISK_MOUNTS "/simulated/node"
 
+/* Its added disk has the number N + DISK_ADDED. */
+enum { DISK_ADDED = 10 };
+
 enum { DISK_PAGE = 4096, DISK_PAGES = 1 << 18, DISK_NAME_MAX = 32 };
 
 enum disk_access { DISK_READ = 1, DISK_WRITE = 2, DISK_SYNC = 4 };
@@ -96,7 +99,8 @@ size_t disk_readable(struct disk_file *f, size_t len, uint64_t off);
 void disk_walk(struct disk_file *f, void (*fn)(struct disk_file *f));
 
 /* ---- disk_calls.c ---- */
-void disk_mount(struct disk *d);
+/* At DISK_MOUNTS "NUMBER". */
+void disk_mount(struct disk *d, uint32_t number);
 /* For files.c, which has the calls that other kinds of files know, too. They answer as the C library does. */
 bool disk_has_path(const char *path);
 bool disk_has_fd(int fd);

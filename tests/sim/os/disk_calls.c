@@ -21,7 +21,7 @@
 
 enum { FIRST_FD = 2000000, OPEN_MAX = 1 << 14, STUCK_MS = 10 };
 
-static struct disk *disks[WORLD_PROCS_MAX]; /* by node */
+static struct disk *disks[WORLD_PROCS_MAX + DISK_ADDED]; /* by number */
 
 /* Those of a killed process stay open. */
 static struct descriptor {
@@ -36,9 +36,9 @@ struct place {
 	char name[DISK_NAME_MAX];
 };
 
-void disk_mount(struct disk *d)
+void disk_mount(struct disk *d, uint32_t number)
 {
-	disks[d->node] = d;
+	disks[number] = d;
 }
 
 bool disk_has_path(const char *path)
@@ -298,6 +298,26 @@ int __wrap_access(const char *path, int mode)
 {
 	(void)mode;
 	return find(AT_FDCWD, path).file ? 0 : fail(ENOENT);
+}
+
+int __wrap_faccessat(int dir, const char *path, int mode, int flags)
+{
+	(void)mode, (void)flags;
+	return find(dir, path).file ? 0 : fail(ENOENT);
+}
+
+/* Files have no times. */
+int __wrap_futimens(int fd, const struct timespec times[2])
+{
+	(void)fd, (void)times;
+	return 0;
+}
+
+/* It makes nothing durable. */
+int __wrap_sync_file_range(int fd, off_t off, off_t len, unsigned flags)
+{
+	(void)fd, (void)off, (void)len, (void)flags;
+	return 0;
 }
 
 int __wrap_fchmod(int fd, mode_t mode)

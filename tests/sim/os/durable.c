@@ -14,6 +14,7 @@
 #include "cluster/raft/raft_store.h"
 #include "fs/kv/txn.h"
 #include "fs/inode/inode.h"
+#include "tests/sim/objects/objects.h"
 #include "tests/sim/os/breaks.h"
 #include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"
@@ -41,10 +42,14 @@ static struct node *self(void)
 	return (struct node *)os_self;
 }
 
-static struct copy *copy_in(const char *dir)
+/* A replica owes the same on each disk of its node. */
+static struct copy *copy_in(const char *path)
 {
+	char dir[PATH_MAX], *rest;
+	const unsigned long number = strtoul(path + strlen(DISK_MOUNTS), &rest, 10);
 	struct copy *c;
 
+	snprintf(dir, sizeof(dir), DISK_MOUNTS "%lu%s", number % DISK_ADDED, rest);
 	LL_FOREACH(copies, c)
 		if (!strcmp(c->dir, dir))
 			return c;
@@ -113,7 +118,8 @@ int __wrap_copy_state_mark_copying(struct store *s)
 WRAPS(store_give_up_disk);
 int __wrap_store_give_up_disk(const char *dir)
 {
-	release(copy_in(dir));
+	if (!disks_is_old_copy(self(), dir))
+		release(copy_in(dir));
 	return __real_store_give_up_disk(dir);
 }
 
@@ -191,7 +197,7 @@ void durable_check(const char *dir, struct store *s)
 	c->store = s;
 	c->data = store_data(s);
 	/* A sync after one that failed proves nothing. The service knows that (loss.c), the store does not. A disk that rots keeps no promise. */
-	if (self()->disk->nr_errors || self()->disk->is_damaged || rot_strikes(self()))
+	if (node_has_had_disk_fault(self()) || rot_strikes(self()))
 		release(c);
 	if (store_position(s).lsn < c->synced_lsn)
 		sim_fail(sim, "%s was synced at %" PRIu64 " and is at %" PRIu64, dir, c->synced_lsn, store_position(s).lsn);

@@ -99,7 +99,7 @@ int __wrap_store_open_replica(const char *dir, const char *witness_path, struct 
 	if (!r)
 		durable_check(dir, *ret_s);
 	n->run->nr_unopened += r < 0;
-	if (r < 0 && !n->disk->nr_errors && !n->disk->is_damaged)
+	if (r < 0 && !node_has_had_disk_fault(n))
 		sim_fail(&n->run->sim, "%s cannot open its copy (%s), and its disk never failed", n->name, strerror(-r));
 	return r;
 }
@@ -198,6 +198,8 @@ static void cfsd_main(void *arg)
 		n->disk->sync_us = world_between(n->p.w, 100, 3 * MS);
 	}
 	n->cfsd.state_dir = n->dir;
+	if (n->added)
+		disks_start(n);
 	n->cfsd.witness_dir = n->name;
 	n->cfsd.tiers = &tier_in_memory;
 	if (n->run->scenario.corosync)
@@ -238,6 +240,8 @@ void node_lose_power(struct node *n, uint64_t down_us)
 	node_kill(n, down_us);
 	exitwatch_kill(n->p.node_id);
 	disk_lose_power(n->disk);
+	if (n->added)
+		disk_lose_power(n->added);
 	n->p.boots++;
 }
 
@@ -274,7 +278,8 @@ void node_boot(struct run *r, unsigned i, struct node *was)
 	snprintf(n->dir, sizeof(n->dir), DISK_MOUNTS "%u", i + 1);
 	n->disk = was ? was->disk : disk_new(n->p.w, i + 1);
 	n->nr_errors = n->disk->nr_errors;
-	disk_mount(n->disk);
+	disk_mount(n->disk, i + 1);
+	n->added = was ? was->added : disks_add(r, i + 1);
 	if (was) {
 		n->p.boots = was->p.boots;
 		n->nr_resyncs = was->nr_resyncs;
@@ -282,6 +287,19 @@ void node_boot(struct run *r, unsigned i, struct node *was)
 	}
 	world_start(&r->sim.world, i + 1);
 	task_start(&n->p, cfsd_main, n);
+}
+
+bool node_has_had_disk_fault(const struct node *n)
+{
+	return n->disk->nr_errors || n->disk->is_damaged || (n->added && (n->added->nr_errors || n->added->is_damaged));
+}
+
+struct disk_file *node_replica_dir(const struct node *n, uint32_t fs)
+{
+	char path[16];
+
+	snprintf(path, sizeof(path), "fs/%u", fs);
+	return disk_lookup(n->disk->root, path) ?: n->added ? disk_lookup(n->added->root, path) : NULL;
 }
 
 struct node *node_server(struct run *r)

@@ -15,7 +15,7 @@
 #include "tests/sim/sim.h"
 
 enum { MACHINES_MAX = SIM_MACHINES_MAX, SECOND_FS = SIM_FS + 1, SPREAD_FS = 3 /* So many has WORK_SPREAD, with the root. */ };
-enum { REPLICAS_MAX = 4 };
+enum { REPLICAS_MAX = 24 };
 
 /* 0 for the root filesystem, and a data volume's number for that. Others have REPLICAS_MAX or more. */
 static inline uint32_t replica_index(uint32_t fs)
@@ -36,6 +36,7 @@ struct node {
 	struct file_service *service; /* that has that copy; NULL: none has yet */
 	struct disk *disk;
 	char dir[32];	     /* where that is mounted */
+	struct disk *added;  /* a hard disk beside that SSD (objects/disks.c), or NULL */
 	unsigned nr_errors;  /* of the disk, when this daemon began */
 	unsigned next_steps; /* the next daemon meets this one's doom after so many */
 	bool has_replayed; /* its intent log, at any start */
@@ -119,6 +120,7 @@ struct scenario {
 	bool snapshots; /* are taken and removed */
 	bool snapshot_ambush; /* all nodes often lose power just then */
 	bool objects; /* the root filesystem spreads (tests/sim/objects) */
+	bool storage; /* it also packs and codes, and the nodes have disks of two classes */
 	bool object_ambush; /* faults strike between the steps of that */
 	bool lying_disks; /* keep other bytes of a new copy than they were given, now and then */
 	bool rots;    /* bits flip in backing files, and scrubs run */
@@ -174,6 +176,10 @@ struct run {
 /* Node I+1 starts, on the disk of WAS (NULL: an empty one). */
 void node_boot(struct run *r, unsigned i, struct node *was);
 /* Of the filesystem that the last configuration names a server for. */
+/* Has a fault made one of its disks answer with an error, or damaged one? */
+bool node_has_had_disk_fault(const struct node *n);
+/* The directory fs/ID on the disk that has it, or NULL. */
+struct disk_file *node_replica_dir(const struct node *n, uint32_t fs);
 struct node *node_server(struct run *r);
 /* SIGTERM; ENDED: the daemon is gone. */
 void node_stop(struct node *n, void (*ended)(struct node *n));

@@ -140,7 +140,7 @@ static const char *after_slash(const char *wanted)
 	return slash ? slash + 1 : "";
 }
 
-static const char snapshots_prefix[] = "snapshots+", objects_prefix[] = "objects+";
+static const char snapshots_prefix[] = "snapshots+", objects_prefix[] = "objects+", storage_prefix[] = "storage+";
 
 /* Skips PREFIX in *WANTED, which may be NULL. */
 static bool skip_prefix(const char **wanted, const char *prefix)
@@ -152,13 +152,14 @@ static bool skip_prefix(const char **wanted, const char *prefix)
 }
 
 struct features {
-	bool snapshots, objects;
+	bool snapshots, objects, storage;
 };
 
-/* They may come in either order. */
+/* That of the storage comes first, and the others in either order. */
 static struct features skip_prefixes(const char **wanted)
 {
-	struct features f = { .objects = skip_prefix(wanted, objects_prefix) };
+	const bool storage = skip_prefix(wanted, storage_prefix);
+	struct features f = { .objects = skip_prefix(wanted, objects_prefix) || storage, .storage = storage };
 
 	f.snapshots = skip_prefix(wanted, snapshots_prefix);
 	f.objects |= skip_prefix(wanted, objects_prefix);
@@ -191,13 +192,14 @@ bool scenario_exists(const char *wanted)
 	return parse(wanted, &kind, &work);
 }
 
-static struct scenario choose_crossed(struct world *w, const char *words, bool snapshots, bool objects)
+static struct scenario choose_crossed(struct world *w, const char *words, bool snapshots, bool objects, bool storage)
 {
-	struct scenario sc = { .is_crossed = true, .snapshots = snapshots, .objects = objects, .plan = plan_choose(w, words), .nr_machines = 1 };
+	struct scenario sc = { .is_crossed = true, .snapshots = snapshots, .objects = objects, .storage = storage, .plan = plan_choose(w, words), .nr_machines = 1 };
 
+	sc.storage &= sc.plan.event != EVENT_UPGRADE;
 	sc.ack_copies = world_chance(w, 300000);
 	sc.eager = world_chance(w, 300000);
-	snprintf(sc.name, sizeof(sc.name), "%s%scrossed/", objects ? objects_prefix : "", snapshots ? snapshots_prefix : "");
+	snprintf(sc.name, sizeof(sc.name), "%s%scrossed/", sc.storage ? storage_prefix : objects ? objects_prefix : "", snapshots ? snapshots_prefix : "");
 	plan_describe(&sc.plan, strchr(sc.name, 0), sizeof(sc.name) - strlen(sc.name));
 	world_log(w, 0, "scenario %s", sc.name);
 	return sc;
@@ -222,7 +224,7 @@ struct scenario scenario_choose(struct world *w, uint64_t seed, const char *want
 		parse(wanted, &kind, &work);
 	sc = kinds[kind].given;
 	if (sc.is_crossed && !(wanted && *wanted == '/'))
-		return choose_crossed(w, after_slash(wanted), may_snapshot || must.snapshots, may_spread || must.objects);
+		return choose_crossed(w, after_slash(wanted), may_snapshot || must.snapshots, may_spread || must.objects, must.storage);
 	/* It has none of the works. */
 	if (sc.is_crossed)
 		sc = kinds[kind = 0].given;
@@ -238,6 +240,7 @@ struct scenario scenario_choose(struct world *w, uint64_t seed, const char *want
 	sc.objects |= must.objects || (may_spread && has_contents(sc.work));
 	/* A lying disk cannot tell which filesystem is being copied. */
 	sc.objects &= !sc.lying_disks;
+	sc.storage = must.storage && sc.objects && !sc.upgrades;
 	if (sc.objects && !has_contents(sc.work) && !*after_slash(wanted))
 		sc.work = work % 2 ? WORK_OWNERS : WORK_CONTENTS;
 	sc.is_upgraded |= sc.corosync || ((sc.snapshots || sc.objects) && !sc.upgrades);
@@ -249,7 +252,7 @@ struct scenario scenario_choose(struct world *w, uint64_t seed, const char *want
 		kinds[kind].choose(w, &sc);
 	sc.second_fs = sc.work == WORK_MAPPED && !sc.plot && !sc.disks && !sc.lying_disks && world_chance(w, 600000);
 	sc.long_cache |= world_chance(w, sc.work == WORK_LOOKS ? 300000 : 100000) && !wanted;
-	snprintf(sc.name, sizeof(sc.name), "%s%s%s/%s", sc.objects && !sc.object_ambush ? objects_prefix : "",
+	snprintf(sc.name, sizeof(sc.name), "%s%s%s/%s", sc.storage ? storage_prefix : sc.objects && !sc.object_ambush ? objects_prefix : "",
 		 sc.snapshots && !sc.snapshot_ambush ? snapshots_prefix : "", kinds[kind].name, works[sc.work]);
 	world_log(w, 0, "scenario %s%s%s", sc.name, sc.busy ? ", on busy machines" : "", sc.eager ? ", with eager mounts" : "");
 	return sc;

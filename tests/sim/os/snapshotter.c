@@ -46,7 +46,7 @@ static struct snapshotter *admin;
 
 static struct disk_file *backing_files(const struct node *n)
 {
-	return disk_lookup(n->disk->root, "fs/1/data");
+	return disk_lookup(node_replica_dir(n, SIM_FS), "data");
 }
 
 /* ---- commands ---- */

@@ -49,6 +49,17 @@ int __wrap_pthread_join(pthread_t t, void **ret)
 	return 0;
 }
 
+WRAPS(pthread_detach);
+int __wrap_pthread_detach(pthread_t t)
+{
+	return os_self ? 0 : __real_pthread_detach(t);
+}
+
+void uv_sleep(unsigned ms)
+{
+	task_sleep((uint64_t)ms * MS);
+}
+
 int uv_thread_create(uv_thread_t *t, uv_thread_cb fn, void *arg)
 {
 	*t = (uv_thread_t)task_start(os_self, fn, arg);

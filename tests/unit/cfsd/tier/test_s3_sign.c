@@ -45,7 +45,7 @@ Test(seal, notices_each_change_and_another_name_or_key)
 	const size_t len = sizeof(buf);
 
 	memcpy(sealed + SEAL_HEAD, "plain", 6);
-	cr_assert_eq(seal_close(key, "a", sealed, len), 0);
+	cr_assert_eq(seal_close(key, "a", sealed, len, false), 0);
 	cr_assert_null(memmem(sealed, len, "plain", 5));
 	for (size_t i = 0; i < len; i++) {
 		cr_assert_eq(seal_open(key, "a", memcpy(buf, sealed, len), i), -EIO);
@@ -57,7 +57,7 @@ Test(seal, notices_each_change_and_another_name_or_key)
 	cr_assert_eq(seal_open(other, "a", memcpy(buf, sealed, len), len), -EIO);
 	cr_assert_eq(seal_open(key, "a", memcpy(buf, sealed, len), len), 0);
 	cr_assert_str_eq((char *)buf + SEAL_HEAD, "plain");
-	cr_assert_eq(seal_close(key, "a", buf, len), 0);
+	cr_assert_eq(seal_close(key, "a", buf, len, false), 0);
 	cr_assert_arr_neq(buf, sealed, len, "the nonce is used again");
 }
 

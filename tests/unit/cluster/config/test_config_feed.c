@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "cluster/config/config_feed.h"
+#include "cluster/feed/config_feed.h"
 #include "tests/lib/configs.h"
 #include "tests/lib/large_config.h"
 

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <stdio.h>
 
-#include "cluster/config/address_hints.h"
+#include "cluster/feed/address_hints.h"
 #include "cluster/config/config_address.h"
 #include "cluster/config/config_service.h"
 #include "cluster/identity/own_address.h"

@@ -6,7 +6,7 @@
 #ifndef CFS_CLUSTER_CONFIG_CONFIG_FEED_H
 #define CFS_CLUSTER_CONFIG_CONFIG_FEED_H
 
-#include "cluster/config/config_image.h"
+#include "cluster/feed/config_image.h"
 
 #define CONFIG_DELTAS_LEVEL 8
 

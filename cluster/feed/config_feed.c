@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "cluster/config/config_feed.h"
+#include "cluster/feed/config_feed.h"
 
 #include <errno.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "cluster/config/config_image.h"
+#include "cluster/feed/config_image.h"
 
 #include <errno.h>
 #include <openssl/sha.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "cli/fs/lazy_wait.h"
+#include "cli/process/lazy_wait.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "cluster/config/address_hints.h"
+#include "cluster/feed/address_hints.h"
 
 #include <stdlib.h>
 

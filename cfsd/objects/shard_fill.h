@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The primary of a shard volume computes the shards that it lacks, or that are damaged, from the
+ * other slots of its stripe set. A *pass* lists the names of the set. One runs when the volume is
+ * new or has recorded a loss, at the end of a scrub, soon after a start, and once a day.
+ */
+#ifndef CFS_CFSD_OBJECTS_SHARD_FILL_H
+#define CFS_CFSD_OBJECTS_SHARD_FILL_H
+
+#include "cfsd/volume/volume.h"
+
+void shard_fill_step(struct volume *v);
+bool shard_fill_is_busy(const struct volume *v);
+void shard_fill_release(struct object_service *s);
+
+#endif

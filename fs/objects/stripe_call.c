@@ -1,0 +1,505 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "fs/objects/stripe_call.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "cluster/config/config_node.h"
+#include "common/cleanup.h"
+#include "fs/objects/erasure.h"
+
+enum { PENDING = 1 }; /* a result: calls to slots are under way */
+
+/* A range of bytes within a shard. */
+struct columns {
+	uint32_t off, end;
+};
+
+struct slot_call {
+	struct stripe_call *all;
+	uint32_t volume; /* 0: the slot is empty */
+	bool is_down; /* by the configuration */
+	bool is_avoided; /* It is down or has lately been silent, so a read tries it last. */
+	struct object_call *call;
+	int status;
+	struct columns wanted, asked;
+	void *block; /* with `data` in it, once it has answered */
+	struct wire_blob data;
+};
+
+struct stripe_call {
+	struct object_client *client;
+	const struct stripe_client_ops *ops;
+	struct object_request rq;
+	transfer_done done;
+	void *ctx;
+	struct stripe_call **handle;
+	uint32_t code, shard_len;
+	unsigned k, width;
+	uint8_t *shards; /* of a PUT */
+	struct slot_call slots[CODE_WIDTH_MAX];
+	struct transfer_result result;
+};
+
+#define EACH_SLOT(sc, s) for (struct slot_call *s = (sc)->slots; s < (sc)->slots + (sc)->width; s++)
+
+static void answered(void *ctx, int status, struct wire_blob result);
+
+static void ask(struct slot_call *s, enum object_verb verb, struct wire_blob data)
+{
+	const struct object_request rq = { .verb = verb,
+					   .place = s->volume,
+					   .name = s->all->rq.name,
+					   .data = data,
+					   .off = s->asked.off,
+					   .len = s->asked.end - s->asked.off };
+
+	s->all->ops->cancel(&s->call);
+	free(TAKE_PTR(s->block));
+	s->status = s->all->ops->call(s->all->client, &rq, answered, s, &s->call);
+}
+
+static bool is_pending(struct stripe_call *sc)
+{
+	EACH_SLOT(sc, s) {
+		if (s->call)
+			return true;
+	}
+	return false;
+}
+
+/* ---- reading ---- */
+
+static bool is_empty(struct columns c)
+{
+	return c.off >= c.end;
+}
+
+static struct columns hull(struct columns a, struct columns b)
+{
+	if (is_empty(a) || is_empty(b))
+		return is_empty(a) ? b : a;
+	return (struct columns){ MIN(a.off, b.off), MAX(a.end, b.end) };
+}
+
+static bool has_asked(const struct slot_call *s, struct columns c)
+{
+	return !s->status && s->asked.off <= c.off && c.end <= s->asked.end;
+}
+
+static void read_columns(struct slot_call *s, struct columns c)
+{
+	if (has_asked(s, c))
+		return;
+	s->asked = hull(s->asked, c);
+	ask(s, OBJECT_GET, (struct wire_blob){ 0 });
+}
+
+/* Must its bytes come from the other slots? */
+static bool is_left_out(const struct slot_call *s)
+{
+	return s->status || (s->is_avoided && is_empty(s->asked));
+}
+
+static struct columns columns_to_decode(struct stripe_call *sc)
+{
+	struct columns c = { 0 };
+
+	EACH_SLOT(sc, s) {
+		if (is_left_out(s))
+			c = hull(c, s->wanted);
+	}
+	return c;
+}
+
+/* Reads C from K slots. Returns how many can give it. */
+static unsigned read_sources(struct stripe_call *sc, struct columns c)
+{
+	enum { READ_ANYWAY, IDLE, AVOIDED, FAILED } ranks[CODE_WIDTH_MAX];
+	unsigned nr = 0;
+
+	EACH_SLOT(sc, s) {
+		if (is_left_out(s))
+			ranks[s - sc->slots] = s->status ? FAILED : AVOIDED;
+		else
+			ranks[s - sc->slots] = is_empty(hull(s->wanted, s->asked)) ? IDLE :
+										     READ_ANYWAY;
+	}
+	for (unsigned rank = 0; rank < FAILED; rank++) {
+		EACH_SLOT(sc, s) {
+			if (ranks[s - sc->slots] != rank || nr == sc->k)
+				continue;
+			read_columns(s, hull(c, s->wanted));
+			nr += !s->status;
+		}
+	}
+	return nr;
+}
+
+static int read_error(struct stripe_call *sc)
+{
+	unsigned nr_absent = 0, nr_damaged = 0;
+
+	EACH_SLOT(sc, s) {
+		nr_absent += s->status == -ENOENT;
+		nr_damaged += s->status == -EIO;
+	}
+	if (nr_absent + nr_damaged <= sc->width - sc->k)
+		return -EHOSTUNREACH;
+	if (sc->rq.verb == OBJECT_REBUILD)
+		return nr_absent >= sc->k ? -ENOENT : -EIO;
+	return nr_damaged ? -EIO : -ENOENT;
+}
+
+static const uint8_t *bytes_at(const struct slot_call *s, uint32_t off)
+{
+	return (const uint8_t *)s->data.p + (off - s->asked.off);
+}
+
+static int decode(struct stripe_call *sc, struct slot_call *s, struct columns c, uint8_t *to)
+{
+	const uint8_t *known[CODE_WIDTH_MAX] = { 0 };
+	uint8_t *wanted[CODE_WIDTH_MAX] = { 0 };
+
+	EACH_SLOT(sc, other) {
+		if (other->block && has_asked(other, c))
+			known[other - sc->slots] = bytes_at(other, c.off);
+	}
+	wanted[s - sc->slots] = to;
+	return erasure_compute(sc->code, known, wanted, c.end - c.off);
+}
+
+/* Only the slots know how long the shards are. */
+static int assemble_shard(struct stripe_call *sc)
+{
+	uint32_t len = 0;
+
+	EACH_SLOT(sc, s) {
+		if (s->block && len && s->data.len != len)
+			return -EIO;
+		len = s->block ? s->data.len : len;
+	}
+	sc->result.block = malloc(MAX(len, 1));
+	sc->result.data = (struct wire_blob){ sc->result.block, len };
+	return sc->result.block ? decode(sc, &sc->slots[sc->rq.slot], (struct columns){ 0, len },
+					 sc->result.block) :
+				  -ENOMEM;
+}
+
+static int assemble(struct stripe_call *sc)
+{
+	uint8_t *to;
+	int r = 0;
+
+	EACH_SLOT(sc, s) {
+		if (s->wanted.end - s->wanted.off != sc->rq.len || !s->block)
+			continue;
+		sc->result.data = (struct wire_blob){ bytes_at(s, s->wanted.off), sc->rq.len };
+		sc->result.block = TAKE_PTR(s->block);
+		return 0;
+	}
+	to = sc->result.block = malloc(sc->rq.len);
+	if (!to)
+		return -ENOMEM;
+	sc->result.data = (struct wire_blob){ to, sc->rq.len };
+	EACH_SLOT(sc, s) {
+		const uint32_t len = s->wanted.end - s->wanted.off;
+
+		if (len && s->block)
+			memcpy(to, bytes_at(s, s->wanted.off), len);
+		else if (len && !r)
+			r = decode(sc, s, s->wanted, to);
+		to += len;
+	}
+	return r;
+}
+
+static int advance_read(struct stripe_call *sc)
+{
+	const struct columns c = columns_to_decode(sc);
+	const bool has_sources = is_empty(c) || read_sources(sc, c) == sc->k;
+
+	EACH_SLOT(sc, s) {
+		if (is_empty(s->wanted) || is_left_out(s))
+			continue;
+		read_columns(s, s->wanted);
+		if (s->status)
+			return s->status;
+	}
+	if (is_pending(sc))
+		return PENDING;
+	if (!has_sources && !is_empty(columns_to_decode(sc)))
+		return read_error(sc);
+	return sc->rq.verb == OBJECT_REBUILD ? assemble_shard(sc) : assemble(sc);
+}
+
+static int begin_get(struct stripe_call *sc)
+{
+	const uint32_t off = sc->rq.off, end = off + sc->rq.len;
+	struct slot_call *last = &sc->slots[sc->k - 1];
+
+	if (!sc->rq.len || end < off || end > sc->rq.size || sc->rq.size > OBJECT_SIZE_MAX)
+		return -EINVAL;
+	sc->shard_len = erasure_shard_len(sc->code, sc->rq.size);
+	for (uint32_t i = off / sc->shard_len; i * sc->shard_len < end; i++) {
+		const uint32_t first = i * sc->shard_len;
+
+		sc->slots[i].wanted = (struct columns){ MAX(off, first) - first,
+							MIN(end - first, sc->shard_len) };
+	}
+	/* A decode may need the padding too, and must not read that shard twice for it. */
+	if (sc->rq.len == sc->rq.size && !is_left_out(last))
+		read_columns(last, (struct columns){ 0, sc->shard_len });
+	return advance_read(sc);
+}
+
+static int begin_rebuild(struct stripe_call *sc)
+{
+	struct slot_call *s = &sc->slots[sc->rq.slot];
+
+	s->wanted.end = erasure_shard_len(sc->code, OBJECT_SIZE_MAX);
+	s->status = -ENOENT;
+	return advance_read(sc);
+}
+
+/* ---- the other verbs ---- */
+
+/* Are the slots the same volumes as at the beginning, and do they have all earlier shards? */
+static bool is_whole(const struct stripe_call *sc)
+{
+	struct stripe now;
+
+	config_stripe_load(sc->ops->config(sc->client), sc->rq.place, &now);
+	for (unsigned i = 0; i < sc->width; i++)
+		if (!now.slots[i] || now.slots[i]->id != sc->slots[i].volume ||
+		    now.slots[i]->lacks_shards)
+			return false;
+	return true;
+}
+
+static int advance_put(struct stripe_call *sc)
+{
+	EACH_SLOT(sc, s) {
+		if (s->status)
+			return s->status == -ENOENT ? -EREMCHG : s->status;
+	}
+	if (is_pending(sc))
+		return PENDING;
+	return is_whole(sc) ? 0 : -EREMCHG;
+}
+
+static int begin_put(struct stripe_call *sc)
+{
+	const uint32_t len = erasure_shard_len(sc->code, sc->rq.data.len);
+
+	if (!len || !is_whole(sc))
+		return len ? -EREMCHG : -EINVAL;
+	sc->shards = erasure_encode(sc->code, sc->rq.data.p, sc->rq.data.len);
+	if (!sc->shards)
+		return -ENOMEM;
+	for (size_t i = 0; i < sc->width; i++)
+		ask(&sc->slots[i], OBJECT_PUT, (struct wire_blob){ sc->shards + i * len, len });
+	return advance_put(sc);
+}
+
+/* The slots that exist, and have not answered. */
+static unsigned nr_silent(struct stripe_call *sc)
+{
+	unsigned nr = 0;
+
+	EACH_SLOT(sc, s) {
+		nr += s->status && s->status != -ENOENT;
+	}
+	return nr;
+}
+
+static int advance_delete(struct stripe_call *sc)
+{
+	if (is_pending(sc))
+		return PENDING;
+	EACH_SLOT(sc, s) {
+		if (s->status && s->status != -ENOENT && !s->is_down)
+			return s->status;
+	}
+	return nr_silent(sc) > sc->width - sc->k ? -EHOSTUNREACH : 0;
+}
+
+/* The first name that a slot still has on its page, or NULL. */
+static const char *first_name(struct stripe_call *sc)
+{
+	const char *first = NULL;
+
+	EACH_SLOT(sc, s) {
+		const char *name = object_names_next(&(struct wire_blob){ s->data.p, s->data.len });
+
+		if (name && (!first || strcmp(name, first) < 0))
+			first = name;
+	}
+	return first;
+}
+
+/* No page ends before the result does, unless its slot has no more names. */
+static int merge_names(struct stripe_call *sc)
+{
+	struct wire_writer names = { 0 };
+	const char *first;
+
+	for (unsigned i = 0; i < OBJECT_NAMES_MAX && (first = first_name(sc)); i++) {
+		unsigned nr = 0;
+
+		EACH_SLOT(sc, s) {
+			struct wire_blob rest = s->data;
+			const char *name = object_names_next(&rest);
+
+			if (!name || strcmp(name, first) != 0)
+				continue;
+			s->data = rest;
+			nr++;
+		}
+		wire_put_bytes(&names, first, strlen(first));
+		if (sc->rq.wants_sizes && nr < sc->k)
+			wire_put_bytes(&names, " 0", 2);
+		wire_put_bytes(&names, "", 1);
+	}
+	sc->result.block = names.buf;
+	sc->result.data = wire_blob_of(&names);
+	return names.err;
+}
+
+/* An object that can still be decoded has K shards, so one of them is listed. */
+static int advance_list(struct stripe_call *sc)
+{
+	if (is_pending(sc))
+		return PENDING;
+	return nr_silent(sc) >= sc->k ? -EHOSTUNREACH : merge_names(sc);
+}
+
+static int advance(struct stripe_call *sc)
+{
+	switch (sc->rq.verb) {
+	case OBJECT_PUT:
+		return advance_put(sc);
+	case OBJECT_DELETE:
+		return advance_delete(sc);
+	case OBJECT_LIST:
+		return advance_list(sc);
+	default:
+		return advance_read(sc);
+	}
+}
+
+static int begin_at_all(struct stripe_call *sc)
+{
+	EACH_SLOT(sc, s) {
+		if (s->is_down)
+			s->status = -EHOSTUNREACH;
+		else if (s->volume)
+			ask(s, sc->rq.verb, sc->rq.data);
+	}
+	return is_pending(sc) ? PENDING : -EHOSTUNREACH;
+}
+
+static int begin(struct stripe_call *sc)
+{
+	switch (sc->rq.verb) {
+	case OBJECT_PUT:
+		return begin_put(sc);
+	case OBJECT_GET:
+		return begin_get(sc);
+	case OBJECT_REBUILD:
+		return sc->rq.slot < sc->width ? begin_rebuild(sc) : -EINVAL;
+	case OBJECT_DELETE:
+	case OBJECT_LIST:
+		return begin_at_all(sc);
+	default:
+		return -EINVAL;
+	}
+}
+
+/* ---- life ---- */
+
+void stripe_call_cancel(struct stripe_call **handle)
+{
+	struct stripe_call *sc = TAKE_PTR(*handle);
+
+	if (!sc)
+		return;
+	EACH_SLOT(sc, s) {
+		s->all->ops->cancel(&s->call);
+		free(s->block);
+	}
+	free(sc->result.block);
+	free(sc->shards);
+	free(sc);
+}
+
+static void take_answer(struct slot_call *s, int status, struct wire_blob result)
+{
+	const enum object_verb verb = s->all->rq.verb;
+	const bool is_short = verb == OBJECT_GET ? result.len != s->asked.end - s->asked.off :
+						   verb == OBJECT_REBUILD && !result.len;
+
+	s->status = status ?: is_short ? -EIO : 0;
+	if (s->status || !result.len)
+		return;
+	s->block = s->all->ops->keep_result(s->all->client, s->volume, &result);
+	s->data = result;
+}
+
+static void answered(void *ctx, int status, struct wire_blob result)
+{
+	struct slot_call *s = ctx;
+	struct stripe_call *sc = s->all;
+	struct transfer_result *r = &sc->result;
+
+	take_answer(s, status, result);
+	r->status = advance(sc);
+	if (r->status == PENDING)
+		return;
+	if (!r->status && sc->rq.ret_hash && sc->rq.verb == OBJECT_GET)
+		r->hash = object_hash(r->data.p, r->data.len);
+	*sc->handle = NULL;
+	/* The caller may free the bytes of its request now. */
+	EACH_SLOT(sc, other) {
+		other->all->ops->cancel(&other->call);
+	}
+	sc->done(sc->ctx, r);
+	stripe_call_cancel(&sc);
+}
+
+int stripe_call_start(struct object_client *cl, const struct stripe_client_ops *ops,
+		      const struct object_request *rq, transfer_done done, void *ctx,
+		      struct stripe_call **handle)
+{
+	const struct config *c = ops->config(cl);
+	struct stripe_call *sc;
+	struct stripe set;
+	int r;
+
+	if (!config_stripe_load(c, rq->place, &set))
+		return config_stripe_was_destroyed(c, rq->place) ? -ENOENT : -EHOSTUNREACH;
+	sc = *handle = malloc(sizeof(*sc));
+	if (!sc)
+		return -ENOMEM;
+	*sc = (struct stripe_call){ cl,	      ops,	  *rq,
+				    done,     ctx,	  handle,
+				    set.code, .k = set.k, .width = set.width };
+	for (unsigned i = 0; i < set.width; i++) {
+		const struct config_fs *volume = set.slots[i];
+
+		sc->slots[i] = (struct slot_call){
+			.all = sc,
+			.volume = volume ? volume->id : 0,
+			.is_down = volume && !node_is_up(c, volume->server),
+			.is_avoided = volume && !ops->may_ask(cl, volume->server),
+			.status = volume ? 0 : -ENOENT,
+		};
+	}
+	r = begin(sc);
+	if (r == PENDING)
+		return 0;
+	stripe_call_cancel(handle);
+	return r ?: -EHOSTUNREACH;
+}

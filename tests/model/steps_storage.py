@@ -1,0 +1,77 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Steps that change the classes of disks, and pack and code data."""
+import rules
+from lab import eventually, require
+from steps_filesystems import set_settings
+from world import needs, step
+
+
+def spread_with(w, fs, settings):
+    set_settings(w, fs, ["spread=on", "spread-after=1s", *settings])
+    fs.settings.update(spread="on", spread_after_seconds=1)
+
+
+def shard_volumes(w):
+    return [volume for volume in w.lab.query("fs volumes") if "stripe" in volume]
+
+
+@step(2, moves_data=True)
+def storage_pack(w):
+    fs, mode = w.pick_fs(), w.pick(["on", "on", "off"])
+    spread_with(w, fs, [f"pack={mode}", "pack-after=1s"])
+    fs.settings.update(pack=mode, pack_after_seconds=1)
+    fs.was_packed |= mode == "on"
+
+
+@step(2, moves_data=True)
+def storage_code(w):
+    """The code survives as many faults as the most replicas do, and leaves a node for a drain."""
+    fs, nr_nodes, m = w.pick_fs(), len(w.model.storing_nodes()), w.model.max_copies - 1
+    w.lab.refuses(f"fs set {fs.name} spread=on code={nr_nodes}+1", f"only {nr_nodes} nodes store files")
+    needs(len(w.lab.nodes) > 2 + m)
+    if fs.is_coded and w.chance(0.4):
+        set_settings(w, fs, ["code=off"])
+        fs.settings.update(code="off")
+        left = w.lab.query(f"fs show {fs.name}")["data"]["coded"]
+        require(not left, f"code=off has returned, but {left} bytes are still coded")
+        return
+    code = f"{w.random.randint(2, len(w.lab.nodes) - 1 - m)}+{m}"
+    spread_with(w, fs, [f"code={code}", "code-after=1s", "data-class=any"])
+    fs.settings.update(code=code, code_after_seconds=1, data_class="any")
+
+    def is_coded():
+        row = w.lab.query(f"fs show {fs.name}")
+        require(row["data"] and row["data"]["coded"] == row.get("spreading", {}).get("bytes"),
+                f"not all spread data is coded: {row}")
+    eventually(is_coded)
+
+
+@step(1, moves_data=True)
+def storage_lose_shards(w):
+    """The cluster rebuilds a volume of shards, and no file loses anything."""
+    rules.await_healthy(w)
+    name = w.pick(v["name"] for v in shard_volumes(w) if v.get("bytes") and not v["pending"])
+    w.lab.cfs(f"fs destroy --force --yes {name}")
+
+
+@step(1.5, moves_data=True)
+def storage_class(w):
+    fs, wanted = w.pick_fs(), w.pick(["ssd", "hdd"])
+    rules.await_healthy(w)
+    w.model.has_classes = True
+    holders = set()
+    for node in w.model.storing_nodes():
+        for path in w.model.storage(node):
+            disk_class = w.pick(["ssd", "hdd", wanted])
+            w.lab.cfs(f"disk set {path} class={disk_class} --node {node}")
+            holders |= {node} if disk_class == wanted else set()
+    command = f"fs set {fs.name} class={wanted}"
+    if len(holders) < fs.copies:
+        eventually(lambda: require(w.lab.cfs(f"{command} --no-wait", check=False).returncode == 1,
+                                   f"only {holders} have a disk of that class"))
+        fs.settings.pop("class", None)  # The cluster may have known the old classes at first.
+        return
+    eventually(lambda: w.lab.cfs(command))
+    fs.settings["class"] = wanted
+    wrong = [disk for disk in w.lab.query("disk list") if fs.name in disk["replicas"] and disk["class"] != wanted]
+    require(not wrong, f"cfs {command} has returned, but it has replicas on {wrong}")

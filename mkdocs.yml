@@ -54,6 +54,7 @@ nav:
       - Snapshots: snapshots.md
       - Disks: disks.md
       - Spreading: spreading.md
+      - Packing and erasure coding: coding.md
       - Tiers: tiers.md
       - Checksums and scrubs: scrub.md
       - InfiniBand and RoCE: rdma.md
@@ -89,6 +90,7 @@ nav:
       - Snapshots: design/snapshots.md
       - Several disks: design/disks.md
       - Spreading and tiers: design/spreading.md
+      - Classes, packing and coding: design/coding.md
       - Virtual machines: design/virtual-machines.md
       - Shared memory: design/shared-memory.md
       - Moving memory: design/memory.md

@@ -862,6 +862,8 @@ uint64_t resync_bytes(const struct volume *v)
 
 void resync_abort(struct volume *v)
 {
-	if (v->resync)
-		end(v->resync);
+	if (!v->resync)
+		return;
+	log_info("resync", "%s: resync stopped before its end", v->name);
+	end(v->resync);
 }

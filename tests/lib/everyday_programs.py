@@ -120,7 +120,8 @@ def _(s):
     terminal, pid = s.start("htop", "Load average")
     for _ in s.travel(pid):
         terminal.type("h", "GNU GPL")
-        terminal.type(" ", "Load average")
+        # Any signal closes the help too. Ctrl-L makes htop draw the list again in either case.
+        terminal.type(" \x0c", "Load average")
     terminal.finish("q")
 
 

@@ -26,7 +26,7 @@ eventually 60 "the resync runs" has_logged "pair: [0-9]+ keys seen"
 
 step "the source's disk dies"
 break_disk node1 a
-eventually 90 "the resync has ended" has_logged "pair: (resync failed|complete)"
+eventually 90 "the resync has ended" has_logged "pair: (resync failed|resync stopped|complete)"
 eventually 60 "the disk has failed" has_state node1 /run/a failed
 on node1 cfs disk remove --give-up --no-wait /run/a
 eventually 60 "node2 serves" has_logged "pair: serving"

@@ -47,14 +47,19 @@ int job_lease_open(uint32_t *ret_epoch)
 	return TAKE_FD(pidfd);
 }
 
-/* SIGKILL would not do: the first process of a pid namespace ignores it if a pipe sends it. */
-int job_lease_wake_at_end(int pidfd)
+int job_lease_open_alarm(int pidfd)
 {
 	_cleanup_close_ int shared = unix_pidfd_getfd(pidfd, JOB_LEASE_PIPE_FD);
-	_cleanup_close_ int own = open(FD_PATH(shared), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	const int own = shared < 0 ? -1 : open(FD_PATH(shared), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 
-	if (own < 0 || fcntl(own, F_SETOWN, getpid()) || fcntl(own, F_SETSIG, SIGCONT) ||
-	    fcntl(own, F_SETFL, O_ASYNC | O_NONBLOCK))
+	return own < 0 ? -errno : own;
+}
+
+/* SIGKILL would not do: the first process of a pid namespace ignores it if a pipe sends it. */
+int job_lease_set_alarm(int alarm)
+{
+	if (fcntl(alarm, F_SETOWN, getpid()) || fcntl(alarm, F_SETSIG, SIGCONT) ||
+	    fcntl(alarm, F_SETFL, O_ASYNC | O_NONBLOCK))
 		return -errno;
-	return TAKE_FD(own);
+	return 0;
 }

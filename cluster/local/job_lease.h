@@ -26,9 +26,14 @@ void job_lease_renew(uint32_t epoch, uint64_t until_ms);
 /* A pidfd of the cfs-lease that holds a lease now, or -errno. */
 int job_lease_open(uint32_t *ret_epoch);
 /*
- * Makes the kernel continue this process, should it be stopped, when the cfs-lease of PIDFD ends.
- * That holds while the returned descriptor is open. -errno if that cfs-lease is of version 0.3.0.
+ * A descriptor for one job_lease_set_alarm(), or -errno. -EBADF: the cfs-lease of PIDFD is of
+ * version 0.3.0. Newer kernels refuse this call in a job's pid namespace.
  */
-int job_lease_wake_at_end(int pidfd);
+int job_lease_open_alarm(int pidfd);
+/*
+ * Makes the kernel continue this process, should it be stopped, when that cfs-lease ends. That
+ * holds while ALARM is open. 0 or -errno.
+ */
+int job_lease_set_alarm(int alarm);
 
 #endif

@@ -95,6 +95,7 @@ enum job_op {
 	JOB_SUPERVISOR = 114,
 	/* The descriptor is a file of reports, of which the last is a question. -> its answer. -ENOTCONN: there is no supervisor. */
 	JOB_ASK_SUPERVISOR = 115,
+	JOB_LEASE_ALARM = 116, /* The descriptor is from job_lease_open_alarm(). */
 };
 
 /* What cfs-job writes to that socket, one byte each. */

@@ -304,10 +304,12 @@ static int execute(struct jobd *j, int *fd)
 		return j->pids < 0 ? -EBADF : 0;
 	case JOB_NODE_LEASE:
 		cleanup_close_p(&j->node_lease);
-		cleanup_close_p(&j->lease_alarm);
 		j->node_lease = TAKE_FD(*fd);
-		j->lease_alarm = job_lease_wake_at_end(j->node_lease);
 		return j->node_lease < 0 ? -EBADF : 0;
+	case JOB_LEASE_ALARM:
+		cleanup_close_p(&j->lease_alarm);
+		j->lease_alarm = TAKE_FD(*fd);
+		return job_lease_set_alarm(j->lease_alarm);
 	case JOB_SUPERVISOR: return supervisor_attach(j, fd);
 	case JOB_VM_FILE:
 		j->is_vm = true;

@@ -40,7 +40,7 @@ struct jobd {
 	int pids; /* of JOB_PIDS; -1 */
 	uint64_t lease_until; /* of JOB_LEASE; 0: it needs none */
 	int node_lease; /* of JOB_NODE_LEASE; -1 */
-	int lease_alarm; /* of job_lease_wake_at_end(); negative: none */
+	int lease_alarm; /* of JOB_LEASE_ALARM; -1 */
 	bool is_check; /* It is not PID 1, and runs in the namespaces of another job. */
 	int supervisor; /* of JOB_SUPERVISOR; -1 */
 	struct wire_writer reports; /* that it has not got yet */

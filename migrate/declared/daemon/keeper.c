@@ -3,9 +3,11 @@
 
 #include <errno.h>
 #include <signal.h>
+#include <string.h>
 #include <sys/param.h>
 #include <utlist.h>
 
+#include "cluster/local/job_lease.h"
 #include "common/boot.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
@@ -530,9 +532,25 @@ static void lease_taken(void *ctx, int status, const struct job_packet *rep, int
 		keeper_kill(ctx);
 }
 
+/* -ENOSYS: the cfs-job is of version 0.3.0. -EBADF: the cfs-lease is. */
+static void alarm_taken(void *ctx, int status, const struct job_packet *rep, int fd)
+{
+	(void)ctx, (void)rep, (void)fd;
+	if (status && status != -ENOSYS && status != -EBADF && status != -ESRCH &&
+	    status != -ECONNRESET)
+		log_warn("job", "do not stop cfs-job: it would not wake up to end its job: %s",
+			 strerror(-status));
+}
+
 void keeper_admit(struct keeper *k)
 {
+	_cleanup_close_ int alarm = job_lease_open_alarm(k->all->lease.pidfd);
+
 	k->is_admitted = true;
+	if (alarm < 0)
+		alarm_taken(NULL, alarm, NULL, -1);
+	else
+		guest_ask(k->guest, JOB_LEASE_ALARM, NULL, alarm, alarm_taken, NULL);
 	guest_ask(k->guest, JOB_NODE_LEASE, NULL, k->all->lease.pidfd, lease_taken, k);
 }
 

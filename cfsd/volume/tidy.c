@@ -35,8 +35,10 @@ static void expire_records(struct volume *v, uint64_t now)
 		repl_log_expire(v->log, repl_committed(v->repl), KEPT_BYTES);
 	if (now < t->marked_ms + RECORD_MS)
 		return;
-	if (are_all_in_sync && repl_log_expire(v->log, t->marked_lsn, KEPT_BYTES))
+	if (are_all_in_sync && repl_log_expire(v->log, t->marked_lsn, KEPT_BYTES)) {
+		heap_trim_own();
 		heap_note_freed();
+	}
 	t->marked_ms = now;
 	t->marked_lsn = lsn;
 }

@@ -4,10 +4,11 @@
 #include <malloc.h>
 #include <stdatomic.h>
 #include <stdbool.h>
+#include <stdlib.h>
 #include <sys/resource.h>
 
 /* Larger than a message with contents, and than all that are under way on one connection. */
-enum { MAPPED_FROM = 16 << 20, KEPT_MAX = 64 << 20 };
+enum { MAPPED_FROM = 16 << 20, KEPT_MAX = 64 << 20, LARGE_PIECE = 128 << 10 };
 /* Idle is who has used less than a twentieth of the time since the last look. A megabyte is worth giving back. */
 enum { LOOK_MS = 400, IDLE_US = LOOK_MS * 1000 / 20, FAULTS_MIN = 256 };
 /* While there is nothing to give back. */
@@ -54,6 +55,16 @@ void heap_keep(struct heap *h, uv_loop_t *loop)
 	uv_timer_init(loop, &h->timer);
 	h->timer.data = h;
 	uv_timer_start(&h->timer, look, LOOK_MS, LOOK_MS);
+}
+
+/* malloc_trim() cannot do it. free() does, for a large piece, if the end exceeds the threshold. */
+void heap_trim_own(void)
+{
+	void *volatile piece = malloc(LARGE_PIECE);
+
+	mallopt(M_TRIM_THRESHOLD, LARGE_PIECE);
+	free(piece);
+	mallopt(M_TRIM_THRESHOLD, KEPT_MAX);
 }
 
 void heap_share(void)

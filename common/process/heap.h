@@ -17,10 +17,12 @@ struct heap {
 
 /* For the whole process. */
 void heap_keep(struct heap *h, uv_loop_t *loop);
-/* Makes all threads share one heap. The end of a thread's own heap is never given back. */
+/* Makes all threads share one heap. Only heap_trim_own() gives back the end of a thread's own heap. */
 void heap_share(void);
 /* Any thread has freed megabytes that it has held for long, so that no new page faults tell of them. */
 void heap_note_freed(void);
+/* Gives back the free end of the calling thread's heap, which can have 64 MiB. */
+void heap_trim_own(void);
 /* H stays until the loop has run. */
 void heap_release(struct heap *h);
 

@@ -42,7 +42,7 @@ has_sleepers 2 || fail "the jobs on node3 have ended too early"
 lab heal node3
 eventually 30 "node3 is up" is_state node3 UP
 eventually 10 "one job has ended" has_sleepers 1
-on node3 grep -q "its address 10.99.0.4 was given away" /run/10.99.0.4.log || fail "the user was not told"
+eventually 10 "the user is told" on node3 grep -q "its address 10.99.0.4 was given away" /run/10.99.0.4.log
 is_held_on 10.99.0.4 node1 || fail "the new server has lost its address"
 is_held_on 10.99.0.5 node3 || fail "the other job has lost its address"
 must_be "the client's address" "$(on_lan "$peers" ask 10.99.0.4)" 10.99.0.254

@@ -40,7 +40,8 @@ int placement_init(struct placement *p, const struct config *c, bool (*is_up)(co
 		counts_of(p, fs->want ? fs->want : fs->server)->served += !fs->is_data;
 		for (size_t i = 0; i < fs->nr_members; i++) {
 			counts_of(p, fs->members[i])->copies++;
-			counts_of(p, fs->members[i])->making += !config_fs_in_sync(fs, fs->members[i]) || fs->lacks_shards;
+			counts_of(p, fs->members[i])->making += !config_fs_in_sync(fs, fs->members[i]) ||
+				(fs->lacks_shards && p->is_whole(p->ctx, fs, fs->members[i]));
 		}
 	}
 	return 0;

@@ -85,11 +85,11 @@ step "the same if cfs-job cannot write to the node's log"
 node=$(field only node)
 runner=$(on "$node" ps -o ppid= -p "$(on "$node" pgrep -fx 'sleep 2000')")
 block_stderr "$node" "$runner"
-lab cut "$node"
+on "$node" pkill -STOP -x 'cfsd|cfs-migrated'
 moves_from "$node"
 stops "$node" || fail "it still runs on $node"
 on "$node" kill -KILL "$runner"
-lab heal "$node"
+on "$node" pkill -CONT -x 'cfsd|cfs-migrated'
 eventually 20 "$node is back" is_up "$node"
 
 step "a job ends with its cfs-lease, and starts again"

@@ -243,6 +243,7 @@ bool raft_guard_persisted(const struct raft_core *rc, uint64_t index, uint64_t t
  * G11: before an entry of its own term is applied, a leader may not know of a change that its predecessor committed, and
  * two changes a server apart have disjoint majorities. And every voter (but the one that is changed) has the last
  * change: who does not vote by its own log neither votes nor stands, and a group could end without an electable leader.
+ * Voters that must go too are not waited for, or two dead ones would keep each other in the group.
  */
 bool raft_guard_may_change(const struct raft_core *rc, uint32_t target)
 {
@@ -255,7 +256,8 @@ bool raft_guard_may_change(const struct raft_core *rc, uint32_t target)
 	for (unsigned i = 0; i < conf->n; i++) {
 		raft_index match;
 
-		if (conf->servers[i].role != RAFT_VOTER || conf->servers[i].id == target)
+		if (conf->servers[i].role != RAFT_VOTER || conf->servers[i].id == target ||
+		    !raft_member_is_wanted(rc, conf->servers[i].id))
 			continue;
 		if (raft_match_index(&rc->r, conf->servers[i].id, &match) != 0 ||
 		    match < rc->r.configuration_committed_index)

@@ -145,6 +145,14 @@ int raft_exited_stand(struct raft_core *rc, struct raft_actions *out);
 /* On a leader: the next safe step towards rc->members. */
 void raft_member_step(struct raft_core *rc, struct raft_actions *out);
 
+static inline bool raft_member_is_wanted(const struct raft_core *rc, uint64_t id)
+{
+	for (size_t i = 0; i < rc->nr_members; i++)
+		if (rc->members[i] == id)
+			return true;
+	return false;
+}
+
 /* Has the leader of the current term exited? */
 static inline bool raft_is_leaderless(const struct raft_core *rc)
 {

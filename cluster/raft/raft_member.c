@@ -15,14 +15,6 @@
 
 enum { CATCH_UP_RETRY_MS = 1000 };
 
-static bool wanted(const struct raft_core *rc, uint64_t id)
-{
-	for (size_t i = 0; i < rc->nr_members; i++)
-		if (rc->members[i] == id)
-			return true;
-	return false;
-}
-
 static const struct raft_server *server_of(const struct raft_configuration *c, uint64_t id)
 {
 	for (unsigned i = 0; i < c->n; i++)
@@ -87,16 +79,26 @@ static void catch_up(struct raft_core *rc, uint64_t id, struct raft_actions *out
 	raft_core_feed(rc, &ev, out);
 }
 
-/* The first server that must go a step down, or NULL. */
+/* The server that must go a step down next, or NULL. Voters go first, and of them the one that is furthest behind. */
 static const struct raft_server *unwanted(const struct raft_core *rc)
 {
+	const struct raft_server *next = NULL;
+	raft_index least = 0;
+
 	for (unsigned i = 0; i < rc->r.configuration.n; i++) {
 		const struct raft_server *s = &rc->r.configuration.servers[i];
+		raft_index match = UINT64_MAX;
 
-		if (s->id != rc->conf.id && !wanted(rc, s->id))
-			return s;
+		if (s->id == rc->conf.id || raft_member_is_wanted(rc, s->id))
+			continue;
+		if (s->role == RAFT_VOTER)
+			raft_match_index(&rc->r, s->id, &match);
+		if (!next || match < least) {
+			next = s;
+			least = match;
+		}
 	}
-	return NULL;
+	return next;
 }
 
 void raft_member_step(struct raft_core *rc, struct raft_actions *out)

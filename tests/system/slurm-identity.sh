@@ -63,6 +63,14 @@ slurm_configure()
 		printf "%s\n" JobContainerType=job_container/tmpfs PrologFlags=Contain >>/etc/slurm/slurm.conf'
 }
 lab up 3
+# Slurm binds a job's mount namespace to a file, for which its id must exceed that of the node's.
+# Linux 6.18 gives each processor its own batch of 4,096 ids, so use up the batches of before.
+python3 -c 'import ctypes, os
+CLONE_NEWUTS = 0x04000000
+for cpu in os.sched_getaffinity(0):
+    os.sched_setaffinity(0, {cpu})
+    for _ in range(4096):
+        ctypes.CDLL(None).unshare(CLONE_NEWUTS)'
 slurm_start
 as_ada sh -c 'echo old >input'
 

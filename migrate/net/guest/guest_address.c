@@ -16,6 +16,7 @@
 enum {
 	TICK_MS = 100,
 	IDLE_TICK_MS = 1000,
+	MESSAGE_MS = 500, /* for a job to pass its last message on to its user */
 	DELIVER_MS = 30000,
 	REPEATS = 2, /* of an announcement, in case one is lost */
 	RETURN_REPEATS = 20, /* until a node that has returned has muted its replaced jobs */
@@ -162,7 +163,10 @@ static void tend(struct guest_address *a)
 	if (a->state == ADDRESS_ACQUIRING || a->state == ADDRESS_DELETING)
 		return;
 	if (a->state == ADDRESS_ACTIVE && guest_address_guest(a)) {
-		if (a->wants_unmute) {
+		if (a->kill_at && uv_now(a->svc->loop) >= a->kill_at) {
+			a->kill_at = 0;
+			guest_kill(guest_address_guest(a));
+		} else if (a->wants_unmute) {
 			guest_address_serve(a);
 		} else if (a->announcements) {
 			a->announcements--;
@@ -306,7 +310,7 @@ static void renewed(void *ctx, int status, const void *rep)
 	tell_user("migrate", guest_first_process(g),
 		  "the job is killed, because its address %s was given away while %s was down",
 		  IP_TEXT(&all->renewed.ip), service_node_name(svc, svc->conf.node_id));
-	guest_kill(g);
+	a->kill_at = uv_now(svc->loop) + MESSAGE_MS;
 }
 
 static bool renew(const struct guest_address *a, const struct ip *ip)

@@ -27,6 +27,7 @@ struct guest_address {
 	struct job_link *link; /* NULL: none yet */
 	bool wants_unmute; /* that has failed so far */
 	bool is_replaced; /* another job has its address now */
+	uint64_t kill_at; /* uv_now() at which the replaced job ends; 0: never */
 	unsigned announcements; /* still to be sent */
 	uint64_t deliver_until; /* uv_now() up to which an ended job's connections may send */
 	uv_work_t work;

@@ -39,11 +39,11 @@ with open("sparse", "wb") as f:
 	on "$1" cfs sync
 }
 
-# Reads through a new mount, which has nothing cached.
+# Reads through a new mount, which has nothing cached. The cksum of coreutils 9.1 would hide EIO.
 sums_of() # NODE DIRECTORY, below the mount point
 {
 	ON_LIMIT=240 on "$1" sh -ec 'mount --mkdir -t fuse.cfs -o nosyncfs cfs /run/fresh 2>/tmp/fresh.log; trap "cd /; umount -R /run/fresh" EXIT
-		cd "/run/fresh/$0"; find . -type f -exec cksum {} + | sort -k 3' "$2"
+		cd "/run/fresh/$0"; find . -type f -exec md5sum {} + | sort -k 2' "$2"
 }
 must_have_sums() { [[ $(sums_of "$1" "$2") == "$3" ]] || fail "$2 reads wrong on $1"; } # NODE DIRECTORY SUMS
 

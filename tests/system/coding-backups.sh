@@ -13,7 +13,7 @@ trap lab_cleanup EXIT
 nodes=(node1 node2 node3 node4)
 copy_state() { on "$1" tar -C /var/lib/cfs --sparse -c fs | on node1 sh -ec 'mkdir "/tmp/$0"; tar -C "/tmp/$0" -x' "$1"; }
 copy_volumes() { on node1 sh -ec 'cd "/tmp/$0/fs"; for id in 1000*; do [ -e "/var/lib/cfs/fs/$id" ] || cp -a "$id" /var/lib/cfs/fs; done' "$1"; }
-exported_sums() { on node1 sh -ec 'rm -rf /tmp/x; mkdir /tmp/x; tar -C /tmp/x -xf /tmp/a.tar 2>/dev/null; cd /tmp/x/d; find . -type f -exec cksum {} + | sort -k 3'; }
+exported_sums() { on node1 sh -ec 'rm -rf /tmp/x; mkdir /tmp/x; tar -C /tmp/x -xf /tmp/a.tar 2>/dev/null; cd /tmp/x/d; find . -type f -exec md5sum {} + | sort -k 2'; }
 
 lab up 4 --disk ext4:500m
 cfs fs create home --at /cluster/home --on node1,node2,node3 --spread on

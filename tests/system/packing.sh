@@ -46,7 +46,7 @@ end_if_short
 step "packed files change like their twins, also in a stream of changes"
 edit /cluster/home/d
 edit /tmp/twin
-edited=$(on node2 sh -c 'cd /tmp/twin; find . -type f -exec cksum {} + | sort -k 3')
+edited=$(on node2 sh -c 'cd /tmp/twin; find . -type f -exec md5sum {} + | sort -k 2')
 must_have_sums node3 home/d "$edited"
 for dir in first second; do must_have_sums node3 "home/.snapshots/$dir/d" "$sums"; done
 

@@ -3,6 +3,7 @@
 #include "cfsd/disks/disk_choice.h"
 #include "cfsd/disks/replica_copy.h"
 #include "cfsd/objects/shard_fill.h"
+#include "fs/objects/stripe_call.h"
 #include "fs/snapshot/capture.h"
 #include "tests/sim/os/breaks.h"
 
@@ -156,18 +157,30 @@ bool __wrap_packing_leaves_nothing(const struct fs_view *view, const struct inod
 
 /* ---- coding ---- */
 
-WRAPS(object_call);
+static struct stripe_client_ops real_ops;
 
-int breaks_call_slot(struct object_client *cl, const struct config_fs *volume,
-		     const struct object_request *rq, object_done done, void *ctx,
-		     struct object_call **handle)
+static int call_slot(struct object_client *cl, const struct object_request *rq, object_done done,
+		     void *ctx, struct object_call **handle)
 {
+	const struct config_fs *volume = config_fs_by_id(object_client_config(cl), rq->place);
 	struct object_request sent = *rq;
 
-	if (rq->verb == OBJECT_PUT && volume->slot == CODE_K(SIM_CODE) &&
+	if (rq->verb == OBJECT_PUT && volume && volume->slot == CODE_K(SIM_CODE) &&
 	    breaks_on(PARITY_NOT_STORED))
 		sent = (struct object_request){ .verb = OBJECT_DELETE, .place = rq->place };
-	return __real_object_call(cl, &sent, done, ctx, handle);
+	return real_ops.call(cl, &sent, done, ctx, handle);
+}
+
+WRAPS(stripe_call_start);
+int __wrap_stripe_call_start(struct object_client *cl, const struct stripe_client_ops *ops,
+			     const struct object_request *rq, transfer_done done, void *ctx,
+			     struct stripe_call **handle)
+{
+	static struct stripe_client_ops broken;
+
+	broken = real_ops = *ops;
+	broken.call = call_slot;
+	return __real_stripe_call_start(cl, &broken, rq, done, ctx, handle);
 }
 
 WRAPS(shard_fill_step);

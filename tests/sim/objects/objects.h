@@ -62,9 +62,5 @@ void objects_bring_back(struct run *r);
 /* Is the sync that the running primary begins to leave out the backing file? */
 bool breaks_skip_write_back_sync(void);
 void breaks_before_packing(struct volume *v);
-/* As object_call(), to the shard volume VOLUME. */
-int breaks_call_slot(struct object_client *cl, const struct config_fs *volume,
-		     const struct object_request *rq, object_done done, void *ctx,
-		     struct object_call **handle);
 
 #endif

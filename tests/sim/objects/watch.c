@@ -95,14 +95,9 @@ WRAPS(object_call);
 int __wrap_object_call(struct object_client *cl, const struct object_request *rq, object_done done,
 		       void *ctx, struct object_call **handle)
 {
-	const struct config_fs *volume = config_fs_by_id(object_client_config(cl), rq->place);
+	struct watched_call *c = malloc(sizeof(*c));
 	struct run *r = objects_run();
-	struct watched_call *c;
 
-	/* The call to the whole stripe set is watched. */
-	if (volume && volume->stripe)
-		return breaks_call_slot(cl, volume, rq, done, ctx, handle);
-	c = malloc(sizeof(*c));
 	assert(c && r);
 	*c = (struct watched_call){ *rq, done, ctx };
 	if (rq->verb == OBJECT_PUT) {

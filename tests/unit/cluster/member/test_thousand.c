@@ -196,7 +196,7 @@ static void run(struct bench *b, uint64_t ms, uint32_t alive)
 	struct lease_actions out;
 
 	for (uint64_t end = b->now + ms; b->now < end; b->now += 50) {
-		for (uint32_t id = 1; id <= alive && b->now % 200 == 0; id++)
+		for (uint32_t id = 1; id <= alive && b->now % times.heartbeat_ms == 0; id++)
 			beat(b, id);
 		lease_leader_step(&b->leader, &(struct lease_event){ LEASE_TICK, b->now, .voters = &voter, .nr_voters = 1 }, b->c, &out);
 		cr_assert_eq(out.nr_voters, LEASE_VOTERS_MAX);

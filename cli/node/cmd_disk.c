@@ -248,7 +248,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 {
 	struct disk_args *a = state->input;
 	const bool lacks_dir = a->subcommand && strcmp(a->subcommand, "list") != 0 && !a->dir;
-	const bool lacks_class = a->dir && !strcmp(a->subcommand, "set") && !a->disk_class;
+	const bool lacks_class = a->subcommand && a->dir && !strcmp(a->subcommand, "set") &&
+				 !a->disk_class;
 
 	if (key == ARGP_KEY_ARG && !a->subcommand)
 		a->subcommand = arg;
@@ -299,7 +300,7 @@ int cmd_disk(int argc, char **argv)
 		t.node = cli_node_find("disk", &n, a.node ?: self);
 	if (!t.node)
 		return 1;
-	if (a.disk_class)
+	if (a.dir && a.disk_class)
 		return set_class(&t, &a);
 	return a.dir ? change(&t, &a) : list(&n, a.node ? t.node->name : NULL, a.json);
 }

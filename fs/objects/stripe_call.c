@@ -486,7 +486,7 @@ int stripe_call_start(struct object_client *cl, const struct stripe_client_ops *
 	*sc = (struct stripe_call){ cl,	      ops,	  *rq,
 				    done,     ctx,	  handle,
 				    set.code, .k = set.k, .width = set.width };
-	for (unsigned i = 0; i < set.width; i++) {
+	for (unsigned i = 0; i < CODE_WIDTH_MAX; i++) {
 		const struct config_fs *volume = set.slots[i];
 
 		sc->slots[i] = (struct slot_call){

@@ -14,7 +14,7 @@ tier() { on node1 cfs tier show cold --json | python3 -c "import json, sys; t = 
 holds() { [[ $(tier 't["bytes"] / 2**20, t["garbage"], t["complete"]') == "$1.0 0 True" ]]; } # MIB
 has_state() { [[ $(tier 't["state"]') == "$1" ]]; }
 objects() { s3_keys_in "$folder" | sed -n '/\/0000000[12]-/p'; }
-add() { s3_keys "$1" | on node1 cfs tier add cold "$2" --grace 0 --endpoint "$S3_HOST:$S3_PORT"; } # KEYS URL
+add() { s3_keys "$1" | on node1 cfs tier add cold "$2" --grace 0 --no-compress --endpoint "$S3_HOST:$S3_PORT"; } # KEYS URL
 use_keys() { s3_keys "$1" | on node2 cfs tier set cold --credentials -; }
 # Direct I/O, since a cache would hide where the data comes from.
 equals_twin() { on node1 bash -o pipefail -c "dd if=/cluster/$1 iflag=direct bs=1M status=none | cmp - /tmp/$1"; }
@@ -69,6 +69,8 @@ for key in $(objects); do
 	bytes=$((bytes + $(on node3 stat -c %s /tmp/object) - 32))
 done
 must_be "the size of the objects" $bytes $((29 << 20))
+on node1 cfs tier set cold --compress
+must_be "the setting" "$(tier 't["compress"]')" True
 
 step "it comes back when it is read, also with other keys"
 must_fail "check the credentials" use_keys third

@@ -95,9 +95,14 @@ WRAPS(object_call);
 int __wrap_object_call(struct object_client *cl, const struct object_request *rq, object_done done,
 		       void *ctx, struct object_call **handle)
 {
-	struct watched_call *c = malloc(sizeof(*c));
+	const struct config_fs *volume = config_fs_by_id(object_client_config(cl), rq->place);
 	struct run *r = objects_run();
+	struct watched_call *c;
 
+	/* A shard that is rebuilt keeps its object's name. */
+	if (volume && volume->stripe)
+		return __real_object_call(cl, rq, done, ctx, handle);
+	c = malloc(sizeof(*c));
 	assert(c && r);
 	*c = (struct watched_call){ *rq, done, ctx };
 	if (rq->verb == OBJECT_PUT) {

@@ -55,7 +55,7 @@ static bool save(const char *dir, const char *name, struct wire_writer *text)
 
 /* ---- the Podman ---- */
 
-static void put_limit(struct wire_writer *text, const char *name, int resource)
+static void put_limit(struct wire_writer *text, const char *name, unsigned resource)
 {
 	struct rlimit limit = { 0 };
 

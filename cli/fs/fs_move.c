@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* cfs fs move, copies: who serves a filesystem, and who has its copies. */
 #include <errno.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,6 +10,8 @@
 #include "cli/fs/fs_spread.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
+
+enum { ORDER_MS = 2000, ORDER_LOOK_MS = 20 };
 
 /* ---- move ---- */
 
@@ -96,6 +99,19 @@ static int report(const struct cli_node *n, const struct moved *m, uint32_t to)
 	return !fs || fs->server != to;
 }
 
+/* The primary has recorded the move, but this node's configuration can lag behind. */
+static void await_order(struct cli_node *n, uint32_t id, uint32_t to)
+{
+	for (unsigned ms = 0; ms < ORDER_MS; ms += ORDER_LOOK_MS) {
+		const struct config_fs *fs = config_fs_by_id(n->config, id);
+
+		if (!fs || fs->want == to || fs->server == to)
+			return;
+		poll(NULL, 0, ms ? ORDER_LOOK_MS : 0);
+		fs_refresh(n);
+	}
+}
+
 /* All move at once, and none unless all can. */
 int fs_move(struct cli_node *n, const struct fs_args *a)
 {
@@ -122,6 +138,8 @@ int fs_move(struct cli_node *n, const struct fs_args *a)
 	if (!to || a->no_wait)
 		return 0;
 	m->to = to->id;
+	for (size_t i = 0; i < nr; i++)
+		await_order(n, m->v[i].fs, m->to);
 	fs_wait(n, &(struct fs_wait){ is_moving, m });
 	for (size_t i = 0; i < nr; i++)
 		status |= report(n, &m->v[i], m->to);

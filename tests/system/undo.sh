@@ -64,6 +64,8 @@ job_must_be_refused()
 	local status=0
 	wait "$worker" || status=$?
 	must_be "the job's exit status" "$status" 3
+	# The job's error can be that of a lock that it lost. The mount learns of the fence by a change.
+	must_fail "Input/output error" in_job mkdir /cluster/work/refused
 	must_fail "taken the job over" undo node1 mark 5
 	undo node1 stop
 	must_fail "Input/output error" in_job mkdir /cluster/work/late

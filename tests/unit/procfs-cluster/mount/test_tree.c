@@ -130,8 +130,8 @@ Test(tree, paths)
 Test(tree, every_name_is_in_the_manual)
 {
 	const char *src = getenv("CFS_SRCDIR");
-	static char page[1 << 16];
-	char path[4096];
+	char path[4096], *page = NULL;
+	size_t size = 0;
 	FILE *f;
 
 	if (!src)
@@ -139,7 +139,7 @@ Test(tree, every_name_is_in_the_manual)
 	snprintf(path, sizeof(path), "%s/man/cfs-proc.5", src);
 	f = fopen(path, "r");
 	cr_assert(f, "%s", path);
-	page[fread(page, 1, sizeof(page) - 1, f)] = 0;
+	cr_assert(getdelim(&page, &size, 0, f) > 0 && feof(f), "%s is not read to its end", path);
 	fclose(f);
 	/* In a name the manual has "\-" for the character "-". */
 	for (char *p = page; (p = strstr(p, "\\-"));)
@@ -150,4 +150,5 @@ Test(tree, every_name_is_in_the_manual)
 		if (e->parent != TREE_SYS_KERNEL)
 			cr_expect(strstr(page, tree_is_many(e) ? "" : e->name), "%s", e->name);
 	}
+	free(page);
 }

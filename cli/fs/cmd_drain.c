@@ -107,9 +107,38 @@ static bool show_objections(const struct drain *d, size_t nr_at_risk, const char
 	return d->lacks_list || d->lacks_dependents || d->nr_declared_left || nr_at_risk;
 }
 
+/* Whether the jobs make the drain fail. It says why. */
+static bool fails_for_jobs(const struct drain *d, const struct args *a, size_t nr_at_risk)
+{
+	return a->processes && show_objections(d, nr_at_risk, a->force ? "cfs drain: warning: " : "cfs drain: ") && !a->force;
+}
+
+static int preview(struct drain *d, const struct args *a)
+{
+	char why[FS_LINE_MAX];
+	size_t nr_at_risk;
+	bool fails;
+
+	if (fs_refuses_drain(d->cli->config, &d->node, why)) {
+		snprintf(d->verdict, sizeof(d->verdict), "A drain is not possible, because %s.", why);
+		print_error("%s\n", d->verdict);
+		return 1;
+	}
+	printf("%s: this is a dry run, so nothing is changed\n", d->node.name);
+	drain_declared_jobs(d, !a->no_wait);
+	handle_processes(d);
+	nr_at_risk = drain_assess(d);
+	fails = fails_for_jobs(d, a, nr_at_risk);
+	if (fails)
+		print_error("cfs drain: to accept the loss, add --force\n");
+	drain_judge(d, nr_at_risk, fails);
+	fprintf(fails ? stderr : stdout, "%s\n", d->verdict);
+	return fails;
+}
+
 static int drain(struct drain *d, const struct args *a)
 {
-	int r = a->dry_run ? fs_check_drain(d->cli, &d->node) : fs_use_node("drain", d->cli, a->node, NODE_DRAINED, true, 0);
+	int r = fs_use_node("drain", d->cli, a->node, NODE_DRAINED, true, 0);
 	size_t nr_at_risk;
 
 	if (r)
@@ -117,9 +146,9 @@ static int drain(struct drain *d, const struct args *a)
 	drain_declared_jobs(d, !a->no_wait);
 	handle_processes(d);
 	nr_at_risk = drain_assess(d);
-	if (!a->dry_run && !a->no_wait)
+	if (!a->no_wait)
 		r = fs_wait_drained(d->cli, &d->node, seconds_left(d));
-	if (!a->processes || !show_objections(d, nr_at_risk, a->force ? "cfs drain: warning: " : "cfs drain: ") || a->force)
+	if (!fails_for_jobs(d, a, nr_at_risk))
 		return r;
 	print_error("cfs drain: do not reboot %s yet; to accept the loss, add --force\n", d->node.name);
 	return 1;
@@ -130,6 +159,7 @@ static int drain_and_report(struct cli_node *n, const struct args *a)
 	const struct config_node *node = cli_node_find("drain", n, a->node);
 	json_auto_t *processes = json_array(), *unchecked = json_array(), *warned = json_array(), *declared = json_array();
 	struct drain d = { .cli = n, .takes_processes = a->processes, .is_dry = a->dry_run, .processes = processes, .unchecked = unchecked };
+	int (*run)(struct drain *d, const struct args *a) = a->dry_run ? preview : drain;
 	int out, r;
 
 	if (!node)
@@ -140,16 +170,16 @@ static int drain_and_report(struct cli_node *n, const struct args *a)
 	d.takes_detached = a->detached;
 	d.deadline_ms = a->deadline_s ? monotonic_ms() + a->deadline_s * 1000 : 0;
 	if (!a->json)
-		return drain(&d, a);
+		return run(&d, a);
 	/* The progress goes to standard error. */
 	out = dup(STDOUT_FILENO);
 	dup2(STDERR_FILENO, STDOUT_FILENO);
-	r = drain(&d, a);
+	r = run(&d, a);
 	fflush(stdout);
 	dup2(out, STDOUT_FILENO);
 	close(out);
-	cli_print_json(json_pack("{ss sb sb sO sO sO}", "node", d.node.name, "dry_run", a->dry_run, "ok", !r, "processes", processes,
-				"unchecked", unchecked, "declared", declared));
+	cli_print_json(json_pack("{ss sb sb sO sO sO ss?}", "node", d.node.name, "dry_run", a->dry_run, "ok", !r, "processes", processes,
+				"unchecked", unchecked, "declared", declared, "verdict", a->dry_run ? d.verdict : NULL));
 	return r;
 }
 
@@ -160,7 +190,7 @@ int cmd_drain(int argc, char **argv)
 		{ "processes", 'p', NULL, 0, "Also move the node's jobs, and the processes that are marked for balancing; fail unless all jobs will outlive a reboot", .flag = &a.processes },
 		{ "detached", 'D', NULL, 0, "As --processes, and also move what users started with nohup, setsid, tmux or screen", .flag = &a.detached },
 		{ "force", 'f', NULL, 0, "Succeed even if jobs may not outlive a reboot", .flag = &a.force },
-		{ "dry-run", 'n', NULL, 0, "Change nothing; show what would move, stay and depend on the node", .flag = &a.dry_run },
+		{ "dry-run", 'n', NULL, 0, "Change nothing; show what would move, stay and depend on the node, and a verdict", .flag = &a.dry_run },
 		{ "json", 'j', NULL, 0, "Print the result as JSON, and the progress on standard error", .flag = &a.json },
 		{ "deadline", 'd', "TIME", 0, "Fail if the drain takes longer than TIME; replicas continue to leave, processes do not", 0 },
 		{ "undo", 'u', NULL, 0, "Let the node store replicas again", .flag = &a.undo },

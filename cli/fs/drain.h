@@ -13,6 +13,8 @@
 
 #define DRAIN_RUNS_COMMAND "it runs this command"
 
+enum { DRAIN_CLAUSE_MAX = 400, DRAIN_VERDICT_MAX = 1024 };
+
 struct drain {
 	struct cli_node *cli;
 	struct config_node node;
@@ -25,6 +27,7 @@ struct drain {
 	size_t nr_declared_left; /* those that it still has */
 	bool lacks_list; /* the drained node is among them */
 	bool lacks_dependents; /* so is another node that is up */
+	char verdict[DRAIN_VERDICT_MAX]; /* of a dry run */
 };
 
 static inline uint32_t drain_number(const json_t *object, const char *key)
@@ -68,5 +71,10 @@ void drain_show_result(const struct drain *d);
  * at risk. */
 size_t drain_assess(struct drain *d);
 size_t drain_count(const struct drain *d, const char *state);
+/* Names the data that has fewer replicas without NODE; TENSE is "will" or "would". False: none. */
+bool drain_describe_fewer(const struct config *c, const struct config_node *node, const char *tense,
+			  char ret_text[DRAIN_CLAUSE_MAX]);
+/* Sets the verdict, after drain_assess(). FAILS: the jobs would make the drain fail. */
+void drain_judge(struct drain *d, size_t nr_at_risk, bool fails);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* What cfs drain prints about processes. */
+/* What cfs drain prints about processes, and the verdict of its dry run. */
 #include <fnmatch.h>
 #include <pwd.h>
 #include <stdio.h>
@@ -10,6 +10,7 @@
 #include "migrate/files/kept_locks.h"
 
 #define DETAILS_MAX 4 /* of one kind; --json has all */
+#define NAMES_MAX 3 /* of filesystems in a sentence */
 #define LOSES_LOCK \
 	"after the boot another process can TAKE the lock first, and the job then gets I/O ERRORS"
 #define REOPEN_LEVEL 9 /* from here on, all nodes bring relayed listeners back after a reboot */
@@ -299,4 +300,123 @@ void drain_show_result(const struct drain *d)
 		 d->is_dry ? "these processes cannot move, and end if it stops" :
 			     "these processes have not moved, and end if it stops");
 	fflush(stdout);
+}
+
+/* ---- the verdict ---- */
+
+static bool is_other_store(const struct config_node *n, const struct config_node *drained)
+{
+	return n->id != drained->id && n->use == NODE_STORES && n->state != NODE_NEVERUP;
+}
+
+static size_t count_other_stores(const struct config *c, const struct config_node *node)
+{
+	size_t nr = 0;
+
+	for (size_t i = 0; i < c->nr_nodes; i++)
+		nr += is_other_store(&c->nodes[i], node);
+	return nr;
+}
+
+static __attribute__((format(printf, 3, 4))) void append(char *text, size_t size,
+							 const char *format, ...)
+{
+	const size_t len = strlen(text);
+	va_list ap;
+
+	va_start(ap, format);
+	vformat_line(text + len, size - len, format, ap);
+	va_end(ap);
+}
+
+bool drain_describe_fewer(const struct config *c, const struct config_node *node, const char *tense,
+			  char ret_text[DRAIN_CLAUSE_MAX])
+{
+	const size_t stores = count_other_stores(c, node);
+	const char *names[NAMES_MAX];
+	bool has_spread = false;
+	size_t nr = 0;
+
+	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++) {
+		if (!config_fs_is_member(fs, node->id) || fs->copies <= stores)
+			continue;
+		if (!fs->is_data && nr < NAMES_MAX)
+			names[nr] = fs->name;
+		nr += !fs->is_data;
+		has_spread |= fs->is_data;
+	}
+	if (!nr && !has_spread)
+		return false;
+	strcpy(ret_text, nr > 1 ? "the filesystems " : nr ? "the filesystem " : "spread data");
+	for (size_t i = 0; i < MIN(nr, NAMES_MAX); i++) {
+		const char *separator = i + 1 < nr ? ", " : " and ";
+
+		append(ret_text, DRAIN_CLAUSE_MAX, "%s%s", i ? separator : "", names[i]);
+	}
+	if (nr > NAMES_MAX)
+		append(ret_text, DRAIN_CLAUSE_MAX, " and %zu more", nr - NAMES_MAX);
+	if (nr && has_spread)
+		append(ret_text, DRAIN_CLAUSE_MAX, ", including spread data,");
+	if (stores == 1)
+		append(ret_text, DRAIN_CLAUSE_MAX,
+		       " %s continue with ONE REPLICA, because only one other node stores files",
+		       tense);
+	else
+		append(ret_text, DRAIN_CLAUSE_MAX,
+		       " %s continue with one replica fewer, because only %zu other nodes store "
+		       "files",
+		       tense, stores);
+	return true;
+}
+
+/* A replica goes only when all that are due are in sync on nodes that are up. NULL: no wait. */
+static const struct config_node *find_awaited(const struct config *c,
+					      const struct config_node *node)
+{
+	const struct config_node *down = NULL;
+	size_t nr_up = 0;
+
+	for (const struct config_node *n = c->nodes; n < c->nodes + c->nr_nodes; n++) {
+		if (is_other_store(n, node) && n->state == NODE_UP)
+			nr_up++;
+		else if (is_other_store(n, node) && !down)
+			down = n;
+	}
+	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++) {
+		if (!config_fs_is_member(fs, node->id))
+			continue;
+		if (node->state == NODE_DOWN && !fs->stripe && fs->nr_in_sync == 1 &&
+		    config_fs_in_sync(fs, node->id))
+			return node;
+		if (down && fs->copies > nr_up)
+			return down;
+	}
+	return NULL;
+}
+
+void drain_judge(struct drain *d, size_t nr_at_risk, bool fails)
+{
+	const struct config_node *awaited = find_awaited(d->cli->config, &d->node);
+	const size_t nr_jobs = nr_at_risk + d->nr_declared_left;
+	char clauses[4][DRAIN_CLAUSE_MAX];
+	size_t nr = 0;
+
+	if (nr_jobs)
+		format_line(clauses[nr++], DRAIN_CLAUSE_MAX, "%zu job%s may not outlive its reboot",
+			    nr_jobs, nr_jobs == 1 ? "" : "s");
+	if (d->lacks_list || d->lacks_dependents)
+		strcpy(clauses[nr++], "not all jobs could be checked");
+	if (awaited)
+		format_line(clauses[nr++], DRAIN_CLAUSE_MAX,
+			    "the drain would wait for %s, which is down", awaited->name);
+	nr += drain_describe_fewer(d->cli->config, &d->node, "would", clauses[nr]);
+	if (fails)
+		format_line(d->verdict, sizeof(d->verdict),
+			    "A drain would be incomplete, so do not reboot %s yet: ", d->node.name);
+	else
+		format_line(d->verdict, sizeof(d->verdict), "%s can be drained, %s", d->node.name,
+			    nr ? "but " : "and every filesystem would keep its number of replicas");
+	for (size_t i = 0; i < nr; i++)
+		append(d->verdict, sizeof(d->verdict), "%s%s", i ? ", and " : "", clauses[i]);
+	append(d->verdict, sizeof(d->verdict), ".");
 }

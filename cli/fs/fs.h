@@ -109,7 +109,7 @@ bool fs_setting_is_good(const char *text);
 int fs_use_node(const char *verb, struct cli_node *n, const char *node, enum node_use use, bool no_wait, uint64_t limit_s);
 /* The wait that fs_use_node() of cfs drain has left out for NO_WAIT. NODE must not point into the configuration. */
 int fs_wait_drained(struct cli_node *n, const struct config_node *node, uint64_t limit_s);
-/* Says what a drain would do with the replicas of NODE. */
-int fs_check_drain(const struct cli_node *n, const struct config_node *node);
+/* Would fs_use_node() refuse to drain NODE? */
+bool fs_refuses_drain(const struct config *c, const struct config_node *node, char ret_why[FS_LINE_MAX]);
 
 #endif

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/fs/drain.h"
 #include "cli/fs/fs.h"
 #include "cli/process/lazy_wait.h"
 #include "cli/lib/removal.h"
@@ -43,20 +44,9 @@ static size_t nr_copies_on(const struct config *c, uint32_t node)
 	return nr;
 }
 
-/* STORES: the nodes that store files after the drain. */
-static void tell_of_fewer_replicas(const struct config *c, const struct config_node *node, size_t stores, const char *verb)
-{
-	size_t short_of = 0;
-
-	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++)
-		short_of += config_fs_is_member(fs, node->id) && fs->copies > stores;
-	if (short_of)
-		printf("%s: no other node can take %zu of its replicas, so those filesystems %s with %s\n", node->name, short_of, verb,
-		       stores == 1 ? "ONE REPLICA" : "one replica fewer");
-}
-
 static void announce_leaving(const struct config *c, const struct config_node *node)
 {
+	char fewer[DRAIN_CLAUSE_MAX];
 	size_t served = 0;
 
 	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++)
@@ -64,7 +54,8 @@ static void announce_leaving(const struct config *c, const struct config_node *n
 	if (nr_copies_on(c, node->id))
 		printf("%s: moving away its servers (%zu) and replicas (%zu); this continues in the background\n", node->name, served,
 		       nr_copies_on(c, node->id));
-	tell_of_fewer_replicas(c, node, config_nr_stores(c), "continue");
+	if (drain_describe_fewer(c, node, "will", fewer))
+		printf("%s: %s\n", node->name, fewer);
 	fflush(stdout);
 }
 
@@ -111,34 +102,35 @@ static int fill(const char *verb, struct cli_node *n, uint32_t id, bool no_wait,
 	return 0;
 }
 
-static void refuse_last_store(const char *verb, const struct config_node *node)
+static void describe_last_store(const struct config_node *node, char ret_why[FS_LINE_MAX])
 {
-	print_error("cfs %s: %s is the only node that stores files: join another node, or "
-		    "bring a drained node back with cfs drain --undo\n", verb, node->name);
+	snprintf(ret_why, FS_LINE_MAX, "%s is the only node that stores files: join another node, or "
+		 "bring a drained node back with cfs drain --undo", node->name);
 }
 
 /* The node's slots would wait for ever for another node. */
-static bool leaves_nodes_for_codes(const char *verb, const struct config *c, const struct config_node *node)
+static bool is_needed_for_code(const struct config *c, const struct config_node *node, char ret_why[FS_LINE_MAX])
 {
 	char code[CODE_TEXT_LEN];
 
-	for (struct stripe set = { 0 }; node->use == NODE_STORES && config_stripe_next(c, &set);) {
+	for (struct stripe set = { 0 }; node->state == NODE_UP && node->use == NODE_STORES && config_stripe_next(c, &set);) {
 		for (const struct config_fs *fs = c->fs; set.width >= config_nr_stores(c) && fs < c->fs + c->nr_fs; fs++) {
 			if (fs->storage[STORAGE_CODE] == CODE_AUTO || !config_fs_keeps_stripe(c, fs, &set))
 				continue;
-			print_error("cfs %s: filesystem %s has code=%s, which needs %u nodes that store files, and %zu would be left without %s: "
-				    "join another node, or give it a smaller code. For a short repair, just stop the node\n",
-				    verb, fs->name, code_name(set.code, code), set.width, config_nr_stores(c) - 1, node->name);
-			return false;
+			snprintf(ret_why, FS_LINE_MAX, "filesystem %s has code=%s, which needs %u nodes that store files, and %zu would be left without %s: "
+				 "join another node, or give it a smaller code. For a short repair, just stop the node",
+				 fs->name, code_name(set.code, code), set.width, config_nr_stores(c) - 1, node->name);
+			return true;
 		}
 	}
-	return true;
+	return false;
 }
 
 int fs_use_node(const char *verb, struct cli_node *n, const char *name, enum node_use use, bool no_wait, uint64_t limit_s)
 {
 	const struct config_node *node = cli_node_find(verb, n, name);
 	uint32_t id = node ? node->id : 0;
+	char why[FS_LINE_MAX];
 	int r;
 
 	if (!node)
@@ -150,13 +142,17 @@ int fs_use_node(const char *verb, struct cli_node *n, const char *name, enum nod
 		if (!nr_copies_on(n->config, id))
 			return 0;
 	}
-	if (use != NODE_STORES && node->state == NODE_UP && !leaves_nodes_for_codes(verb, n->config, node))
+	if (use != NODE_STORES && is_needed_for_code(n->config, node, why)) {
+		print_error("cfs %s: %s\n", verb, why);
 		return 1;
+	}
 	r = cli_order(n, CMD_node_set_use, &(struct cmd_node_set_use){ id, (uint8_t)use });
-	if (r == -ENOSPC)
-		refuse_last_store(verb, node);
-	else if (r < 0 || (r = fs_refresh(n)) < 0)
+	if (r == -ENOSPC) {
+		describe_last_store(node, why);
+		print_error("cfs %s: %s\n", verb, why);
+	} else if (r < 0 || (r = fs_refresh(n)) < 0) {
 		cli_explain(verb, n, r);
+	}
 	if (r < 0 || !config_node_by_id(n->config, id))
 		return 1;
 	if (use == NODE_STORES)
@@ -172,17 +168,12 @@ int fs_wait_drained(struct cli_node *n, const struct config_node *node, uint64_t
 	return nr_copies_on(n->config, node->id) ? empty("drain", n, node->id, NODE_WITNESS, limit_s) : 0;
 }
 
-int fs_check_drain(const struct cli_node *n, const struct config_node *node)
+bool fs_refuses_drain(const struct config *c, const struct config_node *node, char ret_why[FS_LINE_MAX])
 {
-	if (node->use == NODE_STORES && node->state != NODE_NEVERUP && config_nr_stores(n->config) == 1) {
-		refuse_last_store("drain", node);
-		return 1;
-	}
-	if (node->state == NODE_UP && !leaves_nodes_for_codes("drain", n->config, node))
-		return 1;
-	tell_of_fewer_replicas(n->config, node, config_nr_stores(n->config) - (node->use == NODE_STORES), "would continue");
-	printf("%s: a drain would move away its replicas (%zu); nothing is changed\n", node->name, nr_copies_on(n->config, node->id));
-	return 0;
+	if (node->use != NODE_STORES || node->state == NODE_NEVERUP || config_nr_stores(c) > 1)
+		return is_needed_for_code(c, node, ret_why);
+	describe_last_store(node, ret_why);
+	return true;
 }
 
 int fs_witness(struct cli_node *n, const struct fs_args *a)

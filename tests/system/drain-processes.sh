@@ -108,6 +108,7 @@ must_fail "--undo cannot be combined" on node2 cfs drain --processes --undo node
 step "a dry run"
 must_fail "would continue with one replica fewer" on node2 cfs drain --processes --dry-run node1
 json=$(on node2 cfs drain --processes --dry-run --json node1) && fail "the dry run found no obstacle"
+[[ $json == *'"verdict": "A drain would be incomplete, '*'the filesystem'*' root'*'one replica fewer'* ]] || fail "the verdict: $json"
 must_be "the number of movable jobs" "$(result "sum(o['state'] == 'movable' for o in p.values())")" $JOBS
 must_be "the others" "$(result "*[p[i]['state'] for i in ($ordinary, $stuck, $earlier, $remote)]")" "stays failed away away"
 must_be "a job named like a helper, and a process without its main thread" \

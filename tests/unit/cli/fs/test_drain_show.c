@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* What cfs drain says about the jobs that depend on the node. */
+/* What cfs drain says about the jobs that depend on the node, and its verdict. */
 #include <criterion/criterion.h>
 #include <criterion/redirect.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "cli/fs/drain.h"
 
@@ -120,4 +121,94 @@ Test(drain_show, what_ends_with_the_node_is_a_risk)
 	cr_expect(is_at_risk("moved", "tied", "parent", "process 5"));
 	cr_expect(is_at_risk("failed", "no", "parent", "process 5"));
 	cr_expect(is_at_risk("stays", "no", "parent", "process 5"));
+}
+
+/* ---- the verdict ---- */
+
+static struct config_node nodes[4];
+static struct config_fs filesystems[16];
+
+static void add_nodes(uint32_t nr)
+{
+	config.nodes = nodes;
+	config.fs = filesystems;
+	config.nr_nodes = nr;
+	for (uint32_t i = 0; i < nr; i++) {
+		nodes[i] =
+			(struct config_node){ .id = i + 1, .state = NODE_UP, .use = NODE_STORES };
+		snprintf(nodes[i].name, sizeof(nodes[i].name), "node%u", i + 1);
+	}
+}
+
+/* Its replicas are on the first nodes. A name with a dot makes a data volume. */
+static void add_fs(const char *name, uint8_t copies)
+{
+	struct config_fs *fs = &filesystems[config.nr_fs++];
+
+	*fs = (struct config_fs){ .copies = copies, .is_data = *name == '.' };
+	snprintf(fs->name, sizeof(fs->name), "%s", name);
+	for (uint32_t id = 1; id <= MIN(copies, config.nr_nodes); id++)
+		fs->members[fs->nr_members++] = fs->in_sync[fs->nr_in_sync++] = id;
+}
+
+static const char *verdict(size_t nr_at_risk, bool fails)
+{
+	static struct drain d;
+
+	d = (struct drain){ .cli = &cli, .node = nodes[0] };
+	drain_judge(&d, nr_at_risk, fails);
+	return d.verdict;
+}
+
+Test(drain_show, a_spare_node_takes_all_replicas)
+{
+	add_nodes(4);
+	add_fs("root", 3);
+	add_fs(".data-1", 3);
+	cr_expect_str_eq(
+		verdict(0, false),
+		"node1 can be drained, and every filesystem would keep its number of replicas.");
+	cr_expect_str_eq(verdict(1, false),
+			 "node1 can be drained, but 1 job may not outlive its reboot.");
+}
+
+Test(drain_show, data_volumes_are_not_counted_as_filesystems)
+{
+	add_nodes(3);
+	add_fs("root", 3);
+	add_fs("scratch", 2);
+	add_fs("home", 3);
+	for (int i = 0; i < 8; i++)
+		add_fs(".data-1", 3);
+	cr_expect_str_eq(
+		verdict(0, false),
+		"node1 can be drained, but the filesystems root and home, including spread "
+		"data, would continue with one replica fewer, because only 2 other nodes "
+		"store files.");
+}
+
+Test(drain_show, jobs_and_replicas_share_one_sentence)
+{
+	add_nodes(2);
+	for (const char *name = "abcde"; *name; name++)
+		add_fs((char[]){ *name, 0 }, 3);
+	cr_expect_str_eq(
+		verdict(2, true),
+		"A drain would be incomplete, so do not reboot node1 yet: 2 jobs may not "
+		"outlive its reboot, and the filesystems a, b, c and 2 more would continue "
+		"with ONE REPLICA, because only one other node stores files.");
+}
+
+Test(drain_show, a_drain_waits_for_a_node_that_it_needs)
+{
+	add_nodes(4);
+	add_fs("scratch", 1);
+	nodes[3].state = NODE_DOWN;
+	cr_expect_null(strstr(verdict(0, false), "wait"));
+	add_fs("root", 3);
+	cr_expect_str_eq(
+		verdict(0, false),
+		"node1 can be drained, but the drain would wait for node4, which is down.");
+	nodes[0].state = NODE_DOWN;
+	cr_expect_not_null(strstr(verdict(0, false), "wait for node1"));
 }

@@ -13,6 +13,7 @@ enum {
 	OPT_REGION,
 	OPT_VIRTUAL_HOST,
 	OPT_CREDENTIALS,
+	OPT_PROFILE,
 	OPT_COLD_AFTER,
 	OPT_GRACE,
 	OPT_DEFAULT,
@@ -39,6 +40,8 @@ static void check(const struct tier_args *a, const struct argp_state *state)
 		argp_error(state, "the tier's name is missing");
 	if (is(a, "add") && !a->url)
 		argp_error(state, "give a name and s3://BUCKET[/PREFIX]");
+	if (a->profile && !a->credentials && !is(a, "add"))
+		argp_error(state, "--profile chooses among credentials: add --credentials FILE");
 	if (is(a, "set") && !has_setting)
 		argp_error(state, "give an option that says what to change");
 	if (a->is_default && a->no_default)
@@ -97,8 +100,13 @@ int cmd_tier(int argc, char **argv)
 		{ "virtual-host", OPT_VIRTUAL_HOST, NULL, 0,
 		  "Name the bucket in the host, not in the path", .flag = &a.virtual_host },
 		{ "credentials", OPT_CREDENTIALS, "FILE", 0,
-		  "Has the access key id and the secret key, a line each [add: standard input]",
+		  "Has the access key id and the secret key: a line each, or as AWS, rclone or "
+		  "s3cmd "
+		  "write them [add: standard input]",
 		  .text = &a.credentials },
+		{ "profile", OPT_PROFILE, "PROFILE", 0,
+		  "The profile or remote in the credentials [the only one, or default]",
+		  .text = &a.profile },
 		{ "cold-after", OPT_COLD_AFTER, "TIME", 0, "Move data unused for so long [30d]" },
 		{ "grace", OPT_GRACE, "TIME", 0,
 		  "Keep unneeded objects for so long, for backups [7d]" },

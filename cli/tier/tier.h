@@ -11,7 +11,7 @@ enum { TIER_ASK_MS = 5000 };
 
 struct tier_args {
 	const char *subcommand, *name, *url;
-	const char *endpoint, *region, *credentials;
+	const char *endpoint, *region, *credentials, *profile;
 	uint32_t cold_after_s; /* 0: not given */
 	uint32_t grace_s;
 	bool has_grace, yes;

@@ -26,13 +26,14 @@ static bool accepts(const char *fault)
 static bool take_access(struct config_tier *t, const struct tier_args *a, const char *credentials)
 {
 	const char *fault = tier_input_address(t, a->endpoint, a->region, a->virtual_host);
+	char why[CREDENTIALS_WHY_MAX];
 
 	if (!accepts(fault ?: config_tier_fault(t)))
 		return false;
-	fault = credentials ? tier_input_read_credentials(&t->access, credentials) : NULL;
-	if (fault)
-		print_error("cfs tier: cannot read the credentials: %s\n", fault);
-	return !fault && accepts(config_tier_fault(t));
+	if (!credentials || tier_input_credentials(&t->access, credentials, a->profile, why))
+		return accepts(config_tier_fault(t));
+	print_error("cfs tier: cannot read the credentials: %s\n", why);
+	return false;
 }
 
 static const char *obstacle_to_options(const struct config *c, const struct tier_args *a)

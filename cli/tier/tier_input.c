@@ -3,12 +3,14 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
+#include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/input.h"
 
-enum { CREDENTIALS_MAX = 8192 };
+enum { CREDENTIALS_MAX = 1 << 20 };
 
 static bool copy(char *buf, size_t size, struct text t)
 {
@@ -80,46 +82,6 @@ const char *tier_input_address(struct config_tier *t, const char *endpoint, cons
 
 /* ---- credentials ---- */
 
-/* Returns how many lines set NAME. */
-static unsigned find_setting(struct text input, const char *name, struct text *value)
-{
-	unsigned nr = 0;
-
-	for (struct text line; text_line(&input, &line);) {
-		line = input_trim(line);
-		skip(&line, "export ");
-		if (!skip(&line, name))
-			continue;
-		line = input_trim(line);
-		if (!skip(&line, "="))
-			continue;
-		*value = input_trim(line);
-		if (text_len(*value) > 1 && strchr("'\"", *value->p) && *value->p == value->end[-1])
-			*value = (struct text){ value->p + 1, value->end - 1 };
-		nr++;
-	}
-	return nr;
-}
-
-const char *tier_input_credentials(struct tier_access *a, struct text input)
-{
-	struct text rest = input_trim(input), id = rest, secret = rest, token;
-	const unsigned nr_ids = find_setting(rest, "aws_access_key_id", &id);
-	const unsigned nr_secrets = find_setting(rest, "aws_secret_access_key", &secret);
-
-	if (nr_ids > 1 || nr_secrets > 1)
-		return "there are several profiles: give only one";
-	if (find_setting(rest, "aws_session_token", &token))
-		return "a session token expires: give a permanent access key";
-	if (nr_ids != nr_secrets ||
-	    (!nr_ids && !(text_line(&rest, &id) && input_line(rest, &secret))))
-		return "give two lines, the access key id and the secret key";
-	if (!copy(a->key_id, sizeof(a->key_id), input_trim(id)) ||
-	    !copy(a->secret, sizeof(a->secret), secret))
-		return "each has at most 255 characters";
-	return NULL;
-}
-
 static size_t prompt(char buf[CREDENTIALS_MAX])
 {
 	const int at = snprintf(buf, CREDENTIALS_MAX, "%.999s\n", getpass("Access key id: ") ?: "");
@@ -128,23 +90,31 @@ static size_t prompt(char buf[CREDENTIALS_MAX])
 	return strlen(buf);
 }
 
-const char *tier_input_read_credentials(struct tier_access *a, const char *path)
+/* Returns the length, or -errno. */
+static int read_credentials(const char *path, char buf[CREDENTIALS_MAX])
 {
 	const bool is_stdin = !strcmp(path, "-");
 	FILE *in = is_stdin ? stdin : fopen(path, "re");
-	char buf[CREDENTIALS_MAX];
 	size_t len;
 	int error;
 
 	if (!in)
-		return strerror(errno);
-	len = isatty(fileno(in)) ? prompt(buf) : fread(buf, 1, sizeof(buf), in);
-	error = ferror(in) ? errno : 0;
+		return -errno;
+	len = isatty(fileno(in)) ? prompt(buf) : fread(buf, 1, CREDENTIALS_MAX, in);
+	error = ferror(in) ? errno : len == CREDENTIALS_MAX ? EFBIG : 0;
 	if (!is_stdin)
 		fclose(in);
-	if (error || len == sizeof(buf))
-		return strerror(error ?: EFBIG);
-	return tier_input_credentials(a, text_of(buf, len));
+	return error ? -error : (int)len;
 }
 
-/* ---- confirmation ---- */
+bool tier_input_credentials(struct tier_access *a, const char *path, const char *profile,
+			    char ret_why[CREDENTIALS_WHY_MAX])
+{
+	_cleanup_free_ char *buf = malloc(CREDENTIALS_MAX);
+	const int len = buf ? read_credentials(path, buf) : -ENOMEM;
+
+	if (len >= 0)
+		return credentials_parse(a, text_of(buf, (size_t)len), profile, ret_why);
+	snprintf(ret_why, CREDENTIALS_WHY_MAX, "%s", strerror(-len));
+	return false;
+}

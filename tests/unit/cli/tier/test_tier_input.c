@@ -3,7 +3,6 @@
 
 #include "cli/tier/tier_input.h"
 #include "common/bytes.h"
-#include "common/input.h"
 #include "tests/lib/tier_sample.h"
 
 static struct config_tier t;
@@ -33,31 +32,4 @@ Test(tier_input, addresses)
 		cr_assert_not(takes(bad_urls[i], "h", NULL), "%s", bad_urls[i]);
 	for (size_t i = 0; i < ARRAY_LEN(bad_endpoints); i++)
 		cr_assert_not(takes("s3://b", bad_endpoints[i], NULL), "%zu", i);
-}
-
-Test(tier_input, credentials)
-{
-	const char *good[] = {
-		"id\ns/+=",
-		"\xef\xbb\xbfid \r\ns/+=\r\n\r\n",
-		"[default]\naws_secret_access_key = s/+=\naws_access_key_id = id\nregion = x\n",
-		"export AWS_ACCESS_KEY_ID=id\nexport AWS_SECRET_ACCESS_KEY='s/+='\n",
-	};
-	const char *bad[] = {
-		"",
-		"id\n",
-		"id\ns\nmore\n",
-		"[default]\naws_access_key_id=id\n",
-		"aws_access_key_id=a\naws_secret_access_key=b\naws_session_token=c\n",
-		"aws_access_key_id=a\naws_secret_access_key=b\naws_access_key_id=c\n",
-	};
-
-	for (size_t i = 0; i < ARRAY_LEN(good); i++) {
-		t = tier_sample();
-		cr_assert_null(tier_input_credentials(&t.access, input_of(good[i])), "%s", good[i]);
-		cr_assert_str_eq(t.access.key_id, "id");
-		cr_assert_str_eq(t.access.secret, "s/+=");
-	}
-	for (size_t i = 0; i < ARRAY_LEN(bad); i++)
-		cr_assert(tier_input_credentials(&t.access, input_of(bad[i])), "%s", bad[i]);
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/fs/fs.h"
+#include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
 #include "cli/lib/units.h"
 #include "cluster/config/config_rebuild.h"
@@ -55,9 +56,11 @@ int fs_rebuild_after(struct cli_node *n, const struct fs_args *a)
 			CONFIG_REBUILD_LEVEL, n->config->level);
 		return 1;
 	}
-	if (a->nr_words && !fs_rebuild_parse(a->words[0], &seconds))
+	if (a->nr_words && !fs_rebuild_parse(a->words[0], &seconds)) {
+		cli_tell_seconds("fs", "rebuild-after ", a->words[0]);
 		r = cli_order(n, CMD_rebuild_after,
 			      &(struct cmd_rebuild_after){ (uint32_t)seconds });
+	}
 	if (r < 0)
 		cli_explain("fs", n, r);
 	else

@@ -7,6 +7,7 @@
 #include "cli/fs/fs.h"
 #include "cli/fs/fs_spread.h"
 #include "cli/fs/fs_storage.h"
+#include "cli/lib/args.h"
 #include "cli/lib/spread_mode.h"
 #include "cli/lib/units.h"
 #include "cli/tier/tier.h"
@@ -172,6 +173,13 @@ bool fs_setting_is_good(const char *text)
 	return parse_setting(text, &(struct change){ 0 });
 }
 
+static void tell_times(const struct change *c)
+{
+	for (size_t i = 0; i < NR_SETTINGS; i++)
+		if (c->given[i] && (settings[i].parse == fs_spread_after_parse || settings[i].parse == parse_cold_after))
+			cli_tell_seconds("fs", settings[i].prefix, c->given[i]);
+}
+
 static bool concerns_tier(const struct change *c)
 {
 	return c->given[SET_TIER] || c->given[SET_COLD_AFTER];
@@ -277,6 +285,7 @@ int fs_set(struct cli_node *n, const struct fs_args *a)
 		parse_setting(a->words[i], &c);
 	if (!check_change(n->config, &c))
 		return 1;
+	tell_times(&c);
 	r = send_orders(n, a, &c);
 	if (r < 0) {
 		cli_explain("fs", n, r);

@@ -37,7 +37,7 @@ const struct cli_option job_options[] = {
 	{ "apart", KEY(APART), "JOB,...", 0, "Never run it on a node with one of these jobs" },
 	{ "count", KEY(COUNT), "N", 0, "Run N copies [1]" },
 	{ "every", KEY(EVERY), "TIME", 0, "Run it once in the whole cluster every TIME" },
-	{ "calendar", KEY(CALENDAR), "TIME", 0,
+	{ "calendar", KEY(CALENDAR), "WHEN", 0,
 	  "The same at a calendar time, such as daily, \"Mon 03:00\" or \"0 3 * * 1\"" },
 	{ "property", OPTION_PROPERTY, "KEY=VALUE", 0,
 	  "Set any key of cfs-job(5), such as MemoryMax=2G" },

@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <ifaddrs.h>
+#include <inttypes.h>
 #include <net/if.h>
 #include <netdb.h>
 #include <stdio.h>
@@ -13,6 +14,7 @@
 
 #include "cli/grammar/help.h"
 #include "cli/grammar/suggest.h"
+#include "cli/lib/units.h"
 #include "cluster/config/address.h"
 #include "cluster/identity/own_address.h"
 #include "common/cleanup.h"
@@ -29,6 +31,7 @@ struct verb_parser {
 	void *input;
 	const struct argp *argp;
 	const struct grammar_row *row; /* the command, and from its first argument on the subcommand */
+	const char *times[HELP_OPTIONS_MAX]; /* the value of each option that takes a TIME */
 };
 
 /* Without these, argp would call -5G an invalid option 5. */
@@ -83,6 +86,7 @@ static error_t parse_verb(int key, char *arg, struct argp_state *state)
 {
 	struct verb_parser *p = state->input;
 	const struct cli_option *o = p->options;
+	const int next = state->next;
 	error_t r;
 
 	if (key == ARGP_KEY_INIT)
@@ -102,7 +106,36 @@ static error_t parse_verb(int key, char *arg, struct argp_state *state)
 	r = p->parse ? p->parse(key, arg, state) : ARGP_ERR_UNKNOWN;
 	if (r == ARGP_ERR_UNKNOWN && key == ARGP_KEY_ARG)
 		usage_error(state, "unexpected argument %s", arg);
+	/* A parser that takes further words has found the unit there: 30 days. */
+	if (o->arg && !strcmp(o->arg, "TIME"))
+		p->times[o - p->options] = state->next == next ? arg : NULL;
 	return o->flag || o->text ? 0 : r;
+}
+
+void cli_tell_seconds(const char *verb, const char *before, const char *text)
+{
+	char time[UNITS_LEN], longer[UNITS_LEN + 4] = "";
+	const struct text t = input_trim(input_of(text));
+	uint64_t s;
+
+	if (text[strspn(text, "0123456789.+ \t\r\n")] || units_parse_time(text, &s) < 0)
+		return;
+	if (s >= 60)
+		snprintf(longer, sizeof(longer), " (%s)", units_time(s, time));
+	print_error("cfs %s: %s%.*s has no unit, so it means %" PRIu64 " second%s%s; for minutes, hours or days, add m, h or d\n", verb, before,
+		    (int)text_len(t), t.p, s, s == 1 ? "" : "s", longer);
+}
+
+static void tell_times(const struct verb_parser *p, const char *verb)
+{
+	char option[64];
+
+	for (const struct cli_option *o = p->options; o->doc; o++) {
+		if (!p->times[o - p->options])
+			continue;
+		snprintf(option, sizeof(option), "--%s%c", o->name, o->flags & OPTION_ARG_OPTIONAL ? '=' : ' ');
+		cli_tell_seconds(verb, option, p->times[o - p->options]);
+	}
 }
 
 void cli_parse_intercept(void (*function)(const struct argp *argp))
@@ -131,6 +164,7 @@ void cli_parse(int argc, char **argv, const struct cli_option *options, argp_par
 	struct argp_option rows[HELP_OPTIONS_MAX + 1] = { 0 }, *row = rows;
 	const struct argp argp = { rows, parse_verb, NULL, doc, children, NULL, NULL };
 	struct verb_parser parser = { options ?: &(struct cli_option){ 0 }, parse, input, &argp, grammar_find(argv[0]) };
+	const char *verb = argv[0];
 	char name[64];
 
 	for (const struct cli_option *o = parser.options; o->doc; o++) {
@@ -142,12 +176,13 @@ void cli_parse(int argc, char **argv, const struct cli_option *options, argp_par
 		interceptor(&argp);
 		exit(0);
 	}
-	snprintf(name, sizeof(name), "cfs %s", argv[0]);
+	snprintf(name, sizeof(name), "cfs %s", verb);
 	argv[0] = name;
 	argp_err_exit_status = EXIT_USAGE;
 	/* In order: a command to run has options of its own. */
 	if (argp_parse(&argp, argc, argv, ARGP_IN_ORDER | ARGP_NO_HELP, NULL, &parser) != 0)
 		exit(EXIT_USAGE);
+	tell_times(&parser, verb);
 }
 
 void usage_error(const struct argp_state *state, const char *fmt, ...)

@@ -30,8 +30,11 @@ struct cli_option {
  * Parses argv by OPTIONS and PARSE, and --state-dir, which every verb has. DOC is that of argp; argv[0] names
  * the row of commands.def. PARSE may be NULL. It also sees the options that are stored, and may ignore them. An argument that it does
  * not take is wrong use. Ends the program after --help and on wrong use (EXIT_USAGE).
+ * It calls cli_tell_seconds() for each option whose `arg` is "TIME".
  */
 void cli_parse(int argc, char **argv, const struct cli_option *options, argp_parser_t parse, const char *doc, void *input);
+/* If TEXT is a time without a unit, says on stderr what it means. BEFORE is what the user typed in front of it. */
+void cli_tell_seconds(const char *verb, const char *before, const char *text);
 /* From now on cli_parse() parses nothing: it passes the command's options to FUNCTION and ends the program. */
 void cli_parse_intercept(void (*function)(const struct argp *argp));
 

@@ -40,6 +40,17 @@ on node1 cfs drain --undo --deadline 1h 30m NODE2
 write 'User 1001 - 2 GiB - 1k\r\n' cluster/cfs/root/quota
 must_say "user 1001 0 2147483648 0 1000 " on node1 cat /cluster/proc/cluster/cfs/root/quota
 
+step "a time without a unit"
+must_say "--every 700000 has no unit, so it means 700000 seconds (8d 2h)" on node1 cfs scrub --every 700000
+must_say "--ttl 7 has no unit, so it means 7 seconds;" on node1 cfs token --ttl 7
+must_say "--wait=1 has no unit, so it means 1 second;" on node1 cfs upgrade --wait=1
+must_say "rebuild-after 900 has no unit" on node1 cfs fs rebuild-after 900
+must_say "spread-after=30 has no unit" on node1 cfs fs set root spread-after=30
+must_say "--every 3600 has no unit" on node1 env -C /cluster cfs job add hourly --every 3600 true
+on node1 cfs job remove hourly
+must_be "the remarks on times with a unit" \
+	"$(on node1 sh -c 'cfs scrub --every 7 days && cfs fs set root spread-after=30 min copies=3' 2>&1 >/dev/null)" ""
+
 step "negative and huge numbers"
 must_fail "-5G: a number cannot be negative" on node1 cfs quota set --user 1000 -5G
 must_fail "too large" on node1 cfs quota set --user 1000 99999999 TiB

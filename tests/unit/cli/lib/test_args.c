@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Addresses and names as people type them. */
 #include <criterion/criterion.h>
+#include <criterion/redirect.h>
 #include <errno.h>
 #include <netinet/in.h>
 #include <string.h>
@@ -69,6 +70,32 @@ Test(args, options_are_stored_and_shown_to_the_parser)
 	cr_expect(json && !all);
 	cr_expect_str_eq(node, "b");
 	cr_expect_eq(nr_seen, 2);
+}
+
+static error_t take_unit(int key, char *arg, struct argp_state *state)
+{
+	(void)arg;
+	state->next += key == 'u';
+	return ARGP_ERR_UNKNOWN;
+}
+
+Test(args, a_time_without_a_unit_is_explained, .init = cr_redirect_stderr)
+{
+	char *argv[] = { WORD("status"), WORD("--bare=90"), WORD("--count=7"), WORD("--full=5"), WORD("--full=5m"),
+			 WORD("--unit=30"), WORD("days"), WORD("--zero=0"), NULL };
+	const char *texts[5] = { 0 };
+	const struct cli_option options[] = {
+		{ "bare", 'b', "TIME", 0, "", .text = &texts[0] },
+		{ "count", 'c', "N", 0, "", .text = &texts[1] },
+		{ "full", 'f', "TIME", 0, "", .text = &texts[2] },
+		{ "unit", 'u', "TIME", 0, "", .text = &texts[3] },
+		{ "zero", 'z', "TIME", 0, "", .text = &texts[4] },
+		{ 0 },
+	};
+
+	cli_parse(8, argv, options, take_unit, "", NULL);
+	fflush(stderr);
+	cr_expect_stderr_eq_str("cfs status: --bare 90 has no unit, so it means 90 seconds (1m 30s); for minutes, hours or days, add m, h or d\n");
 }
 
 Test(args, an_argument_that_nobody_takes_is_wrong_use, .exit_code = EXIT_USAGE)

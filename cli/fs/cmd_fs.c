@@ -9,6 +9,7 @@
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
 #include "cli/fs/fs.h"
+#include "cli/lib/mounted.h"
 #include "cli/lib/quantity.h"
 #include "cli/lib/published.h"
 #include "cli/lib/spread_mode.h"
@@ -112,23 +113,25 @@ static const struct verb {
 	unsigned least, most; /* words */
 	void (*check)(struct fs_args *a, const struct argp_state *state);
 	int (*run)(struct cli_node *n, const struct fs_args *a);
+	enum { NO_FS, FS_FIRST, FS_SECOND, FS_BEFORE_NODE } names; /* the words that name existing filesystems */
+	enum fs_intent intent;
 } verbs[] = {
 	{ "list", 0, 0, NULL, fs_list },
 	{ "volumes", 0, 0, NULL, fs_volumes },
-	{ "show", 1, 1, NULL, fs_show },
+	{ "show", 1, 1, NULL, fs_show, FS_FIRST, FS_INSPECT },
 	{ "create", 0, UINT_MAX, check_create, fs_create },
-	{ "rename", 2, 2, NULL, fs_rename },
-	{ "destroy", 1, 1, NULL, fs_destroy },
-	{ "copies", 3, 3, check_copies, fs_copies },
-	{ "move", 0, UINT_MAX, check_move, fs_move },
-	{ "set", 2, UINT_MAX, check_set, fs_set },
+	{ "rename", 2, 2, NULL, fs_rename, FS_FIRST, FS_CHANGE },
+	{ "destroy", 1, 1, NULL, fs_destroy, FS_FIRST, FS_CHANGE },
+	{ "copies", 3, 3, check_copies, fs_copies, FS_SECOND, FS_CHANGE },
+	{ "move", 0, UINT_MAX, check_move, fs_move, FS_BEFORE_NODE, FS_CHANGE },
+	{ "set", 2, UINT_MAX, check_set, fs_set, FS_FIRST, FS_CHANGE },
 	{ "balance", 0, 0, NULL, fs_balance },
 	{ "policy", 0, 1, check_policy, fs_policy },
 	{ "rebuild-after", 0, 1, check_rebuild, fs_rebuild_after },
 	{ "witness", 1, 1, NULL, fs_witness },
 	{ "give-up", 1, 1, NULL, fs_give_up },
-	{ "acknowledge-loss", 1, 1, NULL, fs_acknowledge_loss },
-	{ "lost-files", 1, 1, NULL, fs_lost_files },
+	{ "acknowledge-loss", 1, 1, NULL, fs_acknowledge_loss, FS_FIRST, FS_CHANGE },
+	{ "lost-files", 1, 1, NULL, fs_lost_files, FS_FIRST, FS_INSPECT },
 };
 
 static void check_words(struct words *w, const struct argp_state *state)
@@ -215,9 +218,25 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	}
 }
 
+/* Replaces the paths of filesystems by their names, which are kept in NAMES. */
+static bool take_names(struct words *w, char (*names)[CONFIG_NAME_MAX])
+{
+	const struct verb *v = w->verb;
+	const unsigned first = v->names == FS_SECOND;
+	const unsigned end = v->names == FS_BEFORE_NODE ? w->a.nr_words - !w->a.cancel : first + (v->names != NO_FS);
+
+	for (unsigned i = first; i < end; i++) {
+		w->a.words[i] = (char *)mounted_name("fs", w->a.words[i], v->intent, names[i]);
+		if (!w->a.words[i])
+			return false;
+	}
+	return true;
+}
+
 int cmd_fs(int argc, char **argv)
 {
 	_cleanup_free_ char **list = calloc((size_t)argc, sizeof(*list));
+	_cleanup_free_ char (*names)[CONFIG_NAME_MAX] = calloc((size_t)argc, sizeof(*names));
 	struct words w = { .a = { .words = list, .type = "cfs", .share = { .options = "", .before = "", .after = "" } } };
 	const struct cli_option options[] = {
 		{ "json", 'j', NULL, 0, "list, show, volumes, balance, policy, rebuild-after: as JSON", .flag = &w.a.json },
@@ -242,12 +261,13 @@ int cmd_fs(int argc, char **argv)
 	_cleanup_node_ struct cli_node n = { 0 };
 	int r;
 
-	if (!list)
+	if (!list || !names)
 		return 1;
 	w.options = options;
 	cli_parse(argc, argv, options, parse,
 		  "Creates and destroys the filesystems of the cluster, and chooses their replicas "
 		  "and servers while they are in use.\v"
+		  "The path of a filesystem, such as /cluster/home, can stand for its NAME.\n"
 		  "SETTING is ack=copies|node, copies=N, rate=SIZE, spread=on|off|auto, spread-after=TIME, "
 		  "tier=NAME|none, cold-after=TIME, class=ssd|hdd|any|auto, data-class=ssd|hdd|any|auto, "
 		  "pack=on|off|auto, pack-after=TIME, code=K+M|auto|off or code-after=TIME.\n"
@@ -256,7 +276,7 @@ int cmd_fs(int argc, char **argv)
 		  &w);
 	if (w.verb->run == fs_list && published_is_needed())
 		return fs_list_published(&w.a);
-	r = cli_connect("fs", &n, FS_ASK_MS) ?: w.verb->run(&n, &w.a);
+	r = cli_connect("fs", &n, FS_ASK_MS) || !take_names(&w, names) || w.verb->run(&n, &w.a);
 	free(w.on);
-	return r != 0;
+	return r;
 }

@@ -8,6 +8,7 @@
 #include "cli/fs/scrub_wait.h"
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
+#include "cli/lib/mounted.h"
 #include "cli/lib/quantity.h"
 #include "cli/lib/units.h"
 #include "cluster/config/config_spread.h"
@@ -24,7 +25,7 @@ struct options {
 	uint64_t rate; /* 0: not given */
 	uint64_t interval_s;
 	bool json;
-	char **names;
+	const char **names;
 	size_t nr_names;
 };
 
@@ -87,6 +88,19 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 }
 
 /* ---- the filesystems ---- */
+
+/* Replaces paths by names, which are kept in FOUND. */
+static bool take_names(struct options *o, char (*found)[CONFIG_NAME_MAX])
+{
+	const enum fs_intent intent = o->mode == OPT_EVERY ? FS_CHANGE : FS_INSPECT;
+
+	for (size_t i = 0; i < o->nr_names; i++) {
+		o->names[i] = mounted_name("scrub", o->names[i], intent, found[i]);
+		if (!o->names[i])
+			return false;
+	}
+	return true;
+}
 
 static bool check_names(const struct config *c, const struct options *o)
 {
@@ -322,7 +336,8 @@ static int run(struct cli_node *n, const struct options *o)
 
 int cmd_scrub(int argc, char **argv)
 {
-	_cleanup_free_ char **names = calloc((size_t)argc, sizeof(*names));
+	_cleanup_free_ const char **names = calloc((size_t)argc, sizeof(*names));
+	_cleanup_free_ char(*found)[CONFIG_NAME_MAX] = calloc((size_t)argc, sizeof(*found));
 	struct options o = { .names = names };
 	const struct cli_option options[] = {
 		{ "rate", 'r', "RATE", 0,
@@ -340,7 +355,7 @@ int cmd_scrub(int argc, char **argv)
 	};
 	_cleanup_node_ struct cli_node n = { 0 };
 
-	if (!names)
+	if (!names || !found)
 		abort();
 	cli_parse(argc, argv, options, parse,
 		  "Reads all replicas of the filesystems (by default all), compares them with "
@@ -349,7 +364,8 @@ int cmd_scrub(int argc, char **argv)
 		  "only if every replica was read and no damage remains. Ctrl-C leaves the scrub "
 		  "running.",
 		  &o);
-	if (cli_connect("scrub", &n, FS_ASK_MS) < 0 || !check_names(n.config, &o))
+	if (cli_connect("scrub", &n, FS_ASK_MS) < 0 || !take_names(&o, found) ||
+	    !check_names(n.config, &o))
 		return 1;
 	return run(&n, &o);
 }

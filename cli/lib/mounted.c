@@ -3,8 +3,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <mntent.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/statfs.h>
 #include <sys/xattr.h>
@@ -12,8 +14,11 @@
 
 #include "cluster/config/inode32.h"
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/escape.h"
+#include "common/input.h"
 #include "common/mounts.h"
+#include "wire/snapshot.h"
 
 int mounted_fs(const char *path, char ret_fs[CONFIG_NAME_MAX])
 {
@@ -126,4 +131,61 @@ int mounted_below_root(const char *path, const char **ret_rest)
 	path += strlen(dir);
 	*ret_rest = path + (*path == '/');
 	return 0;
+}
+
+/* ---- a path in place of a name ---- */
+
+bool mounted_is_path(const char *word)
+{
+	return strchr(word, '/') || !strcmp(word, ".") || !strcmp(word, "..");
+}
+
+/* The last part of PATH is not looked up: that would hang for a filesystem without a server, and leave CFS for an external one. */
+static bool find_by_place(const char *path, char ret_fs[CONFIG_NAME_MAX])
+{
+	_cleanup_free_ char *head = strdup(path), *tail = strdup(path), *parent = head ? realpath(dirname(head), NULL) : NULL;
+	char control[PATH_MAX], wanted[2 * PATH_MAX], place[2 * PATH_MAX];
+	_cleanup_dir_ DIR *dir = parent && tail && !mounted_control(control) ? opendir(control) : NULL;
+
+	if (!dir)
+		return false;
+	snprintf(wanted, sizeof(wanted), "%s/%s", strcmp(parent, "/") ? parent : "", basename(tail));
+	DIR_FOREACH(dir, entry) {
+		if (*entry->d_name == '.' || mounted_place(entry->d_name, place) < 0)
+			continue;
+		input_trim_slashes(place);
+		if (!strcmp(place, wanted))
+			return memccpy(ret_fs, entry->d_name, 0, CONFIG_NAME_MAX);
+	}
+	return false;
+}
+
+static bool is_top_of(const char *path, const char *fs)
+{
+	char place[2 * PATH_MAX];
+	struct stat st, top;
+
+	return !mounted_place(fs, place) && !stat(path, &st) && !stat(place, &top) && st.st_dev == top.st_dev && st.st_ino == top.st_ino;
+}
+
+const char *mounted_name(const char *verb, const char *word, enum fs_intent intent, char buf[CONFIG_NAME_MAX])
+{
+	int r;
+
+	if (!mounted_is_path(word))
+		return word;
+	if (find_by_place(word, buf))
+		return buf;
+	r = mounted_fs(word, buf);
+	if (r < 0)
+		print_error("cfs %s: %s: %s: give a filesystem's path or its name; cfs fs list shows both\n", verb, word,
+			    r == -EXDEV ? "it is not in a mounted filesystem of the cluster" : strerror(-r));
+	else if (!strcmp(buf, SNAPSHOT_DIR_NAME))
+		print_error("cfs %s: %s is in a mounted snapshot: give the name of the filesystem\n", verb, word);
+	else if (intent == FS_CHANGE && !is_top_of(word, buf))
+		print_error("cfs %s: %s lies in the filesystem %s, and the command would act on all of that: if you mean it, give the name %s\n", verb,
+			    word, buf, buf);
+	else
+		return buf;
+	return NULL;
 }

@@ -10,6 +10,7 @@
 
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
+#include "cli/lib/mounted.h"
 #include "cli/lib/quantity.h"
 #include "cli/quota/quota_cluster.h"
 #include "cli/quota/quota_file.h"
@@ -461,11 +462,14 @@ static int check(const struct args *a)
 	return 1;
 }
 
+static bool is_change(const struct args *a)
+{
+	return !strcmp(a->action, "set") || is_grace(a) || !strcmp(a->action, "remove");
+}
+
 /* 0, or the exit status. */
 static int check_cluster(const struct args *a)
 {
-	bool changes = !strcmp(a->action, "set") || !strcmp(a->action, "grace") || !strcmp(a->action, "remove");
-
 	if (a->fs)
 		return refuse("--cluster", "this option covers all filesystems together: leave --fs out");
 	if (!strcmp(a->action, "check"))
@@ -474,7 +478,7 @@ static int check_cluster(const struct args *a)
 		return refuse("--cluster", "a tree lies in one filesystem: leave --cluster out");
 	if (a->type && !a->who)
 		return refuse("--cluster", "defaults hold for one filesystem: use --fs, or name a user or group");
-	if (changes && !a->type)
+	if (is_change(a) && !a->type)
 		return refuse("--cluster", "specify --user or --group; the default grace period is set without --cluster");
 	return 0;
 }
@@ -485,6 +489,7 @@ int cmd_quota(int argc, char **argv)
 		"Shows the disk usage of users, groups and directory trees, and sets their limits.\v"
 		"The LIMIT none makes the default apply. With a SUBJECT, grace sets the time that remains now.";
 	struct args a = { 0 };
+	char fs[CONFIG_NAME_MAX];
 	const struct cli_option options[] = {
 		{ NULL, 0, NULL, 0, "SUBJECT is one of:", 1 },
 		{ "user", 'u', "USER", 0, "A user, by name or number", 1 },
@@ -497,7 +502,7 @@ int cmd_quota(int argc, char **argv)
 		{ "files", OPT_FILES, "LIMIT", 0, "Hard limit on files (100k); with grace: the grace period for files", 2 },
 		{ "soft-files", OPT_SOFT_FILES, "LIMIT", 0, "Soft limit on files", 2 },
 		{ NULL, 0, NULL, 0, "Other options:", 3 },
-		{ "fs", OPT_FS, "NAME", 0, "A filesystem [set, grace, check: root; show, report: all]", 3, .text = &a.fs },
+		{ "fs", OPT_FS, "NAME", 0, "A filesystem, by name or path [set, grace, check: root; show, report: all]", 3, .text = &a.fs },
 		{ "cluster", OPT_CLUSTER, NULL, 0, "All filesystems together, for a user or a group", 3, .flag = &a.cluster },
 		{ "json", 'j', NULL, 0, "show, report, check: as JSON", 3, .flag = &a.json },
 		{ 0 },
@@ -506,6 +511,8 @@ int cmd_quota(int argc, char **argv)
 	cli_parse(argc, argv, options, parse, doc, &a);
 	if (a.cluster && check_cluster(&a))
 		return EXIT_USAGE;
+	if (a.fs && !(a.fs = mounted_name("quota", a.fs, is_change(&a) ? FS_CHANGE : FS_INSPECT, fs)))
+		return 1;
 	if (!strcmp(a.action, "set"))
 		return set(&a);
 	if (!strcmp(a.action, "grace"))

@@ -15,6 +15,8 @@
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
 #include "cli/lib/json.h"
+#include "cli/lib/mount_point.h"
+#include "cli/lib/mounted.h"
 #include "cli/lib/units.h"
 #include "cluster/config/junction.h"
 #include "cluster/identity/stop_note.h"
@@ -171,6 +173,15 @@ static int find_replica(const char *state_dir, const char *name, uint32_t *ret_f
 	return 0;
 }
 
+/* Whether WHAT is meant as a filesystem's path. A replica's directory may lie in the mount too. */
+static bool is_in_mount(const char *what)
+{
+	const size_t len = strlen(MOUNT_POINT);
+
+	return !strncmp(what, MOUNT_POINT, len) && (!what[len] || what[len] == '/') &&
+	       access(PATH_JOIN(what, "meta/CURRENT"), F_OK) < 0;
+}
+
 static uint32_t id_of_dir(const char *dir)
 {
 	char path[PATH_MAX];
@@ -286,7 +297,7 @@ int cmd_export(int argc, char **argv)
 		{ 0 },
 	};
 	const char *state_dir;
-	char dir[PATH_MAX], above[PATH_MAX + 8];
+	char dir[PATH_MAX], above[PATH_MAX + 8], name[CONFIG_NAME_MAX];
 	struct export_source source = { .dir = dir, .state_dirs = dirs };
 
 	if (!dirs)
@@ -301,6 +312,11 @@ int cmd_export(int argc, char **argv)
 	state_dir = state_dir_choose(NULL);
 	if (args.list)
 		return list(state_dir, args.json);
+	if (args.what && is_in_mount(args.what)) {
+		args.what = mounted_name("export", args.what, FS_CHANGE, name);
+		if (!args.what)
+			return 1;
+	}
 	if (args.what && strchr(args.what, '/')) {
 		snprintf(dir, sizeof(dir), "%s", args.what);
 		snprintf(above, sizeof(above), "%s/../..", dir);

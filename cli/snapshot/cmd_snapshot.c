@@ -3,11 +3,14 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 
 #include "cli/lib/args.h"
 #include "cli/lib/ask.h"
 #include "cli/lib/cmd.h"
+#include "cli/lib/mounted.h"
+#include "cli/lib/published.h"
 #include "cli/snapshot/retention.h"
 #include "cli/snapshot/snapshot.h"
 #include "common/bytes.h"
@@ -151,18 +154,19 @@ static const struct verb {
 	int (*run)(struct link *l, const struct snapshot_args *a);
 	size_t min_names, max_names;
 	const char *options; /* that apply, besides the periods of `schedule` */
+	enum fs_intent intent;
 } verbs[] = {
-	{ "list", NULL, 0, 0, "--json --no-space" },
-	{ "create", create, 0, 1, "--hold --force" },
-	{ "remove", remove_each, 1, SIZE_MAX, "" },
-	{ "hold", hold, 1, SIZE_MAX, "--force" },
-	{ "release", release, 1, SIZE_MAX, "--force" },
-	{ "schedule", snapshot_schedule, 0, 0, "--json --off --daily --force" },
-	{ "diff", snapshot_diff, 1, 2, "--json" },
-	{ "rollback", snapshot_rollback, 1, 1, "" },
-	{ "send", snapshot_send, 1, 1, "--since" },
-	{ "receive", snapshot_receive, 0, 0, "--force" },
-	{ "writable", make_writable, 0, 0, "--force" },
+	{ "list", NULL, 0, 0, "--json --no-space", FS_INSPECT },
+	{ "create", create, 0, 1, "--hold --force", FS_INSPECT },
+	{ "remove", remove_each, 1, SIZE_MAX, "", FS_CHANGE },
+	{ "hold", hold, 1, SIZE_MAX, "--force", FS_INSPECT },
+	{ "release", release, 1, SIZE_MAX, "--force", FS_CHANGE },
+	{ "schedule", snapshot_schedule, 0, 0, "--json --off --daily --force", FS_CHANGE },
+	{ "diff", snapshot_diff, 1, 2, "--json", FS_INSPECT },
+	{ "rollback", snapshot_rollback, 1, 1, "", FS_CHANGE },
+	{ "send", snapshot_send, 1, 1, "--since", FS_CHANGE },
+	{ "receive", snapshot_receive, 0, 0, "--force", FS_CHANGE },
+	{ "writable", make_writable, 0, 0, "--force", FS_CHANGE },
 };
 
 static const struct verb *verb_of(const struct snapshot_args *a)
@@ -173,9 +177,68 @@ static const struct verb *verb_of(const struct snapshot_args *a)
 	return &verbs[0];
 }
 
-static void check_name(const struct argp_state *state, const char *name)
+/* ---- FILESYSTEM@SNAPSHOT ---- */
+
+/* The @ that ends the filesystem, or NULL. A snapshot's name may have further ones. */
+static char *find_at(const char *word)
 {
-	if (!snapshot_name_is_valid(name))
+	return strchr(strrchr(word, '/') ?: word, '@');
+}
+
+static void take_filesystem(struct snapshot_args *a, char *word)
+{
+	char *at = find_at(word);
+
+	a->fs = word;
+	if (!at || at == word || (mounted_is_path(word) && !lstat(word, &(struct stat){ 0 })))
+		return;
+	*at = 0;
+	a->names[a->nr_names++] = at + 1;
+	a->is_joined = true;
+}
+
+/*
+ * Takes the filesystem off a further NAME. After a filesystem by itself, a snapshot that has the
+ * whole NAME comes first. False after a message.
+ */
+static bool shorten_name(const struct link *l, const struct snapshot_args *a, const char **name)
+{
+	const char *at = find_at(*name), *fs;
+	_cleanup_free_ char *start = at ? strndup(*name, (size_t)(at - *name)) : NULL;
+	const bool exists = snapshot_by_name(&l->table, *name);
+	char buf[CONFIG_NAME_MAX];
+
+	if (!start || (exists && !a->is_joined))
+		return true;
+	fs = *start ? mounted_name("snapshot", start, FS_INSPECT, buf) : l->name;
+	if (fs && !strcmp(fs, l->name)) {
+		*name = at + 1;
+	} else if (fs && !exists && config_fs_by_name(l->node->config, fs)) {
+		print_error("cfs snapshot: %s is not of the filesystem %s: give snapshots of one "
+			    "filesystem at a time\n",
+			    *name, l->name);
+		return false;
+	}
+	return fs;
+}
+
+static bool shorten_names(const struct link *l, struct snapshot_args *a)
+{
+	/* The name of a new snapshot is taken as it is. */
+	for (size_t i = a->is_joined; verb_of(a)->min_names && i < a->nr_names; i++)
+		if (!shorten_name(l, a, &a->names[i]))
+			return false;
+	return !a->since || shorten_name(l, a, &a->since);
+}
+
+/* ---- the command line ---- */
+
+/* MAY_BE_JOINED: a filesystem may precede it, with an @. */
+static void check_name(const struct argp_state *state, const char *name, bool may_be_joined)
+{
+	const char *at = may_be_joined ? find_at(name) : NULL;
+
+	if (!snapshot_name_is_valid(name) && !(at && snapshot_name_is_valid(at + 1)))
 		usage_error(
 			state,
 			"'%s' is no name of a snapshot: use up to %d letters, digits and .:@_+-, "
@@ -206,18 +269,22 @@ static void check_options(const struct argp_state *state, const struct snapshot_
 static void check_words(const struct argp_state *state, const struct snapshot_args *a)
 {
 	const struct verb *verb = verb_of(a);
+	const size_t max_names = verb->run ? verb->max_names : a->is_joined;
 	uint64_t sum = 0;
 
 	if (verb->run && !a->fs)
 		usage_error(state, "the filesystem is missing");
 	if (a->nr_names < verb->min_names)
 		usage_error(state, "the snapshot's name is missing, after the filesystem");
-	if (a->nr_names > verb->max_names)
-		usage_error(state, "'%s' is one argument too many", a->names[verb->max_names]);
+	if (a->is_joined && !max_names)
+		usage_error(state, "%s takes a filesystem, and no snapshot: leave out @%s",
+			    verb->name, a->names[0]);
+	if (a->nr_names > max_names)
+		usage_error(state, "'%s' is one argument too many", a->names[max_names]);
 	for (size_t i = 0; i < a->nr_names; i++)
-		check_name(state, a->names[i]);
+		check_name(state, a->names[i], verb->min_names && i >= a->is_joined);
 	if (a->since)
-		check_name(state, a->since);
+		check_name(state, a->since, true);
 	for (size_t i = 0; i < SNAPSHOT_PERIODS; i++)
 		sum += a->keep[i];
 	if (sum > SNAPSHOT_KEEP_MAX)
@@ -242,7 +309,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	} else if (key == ARGP_KEY_ARG && !a->verb) {
 		a->verb = arg;
 	} else if (key == ARGP_KEY_ARG && !a->fs) {
-		a->fs = arg;
+		take_filesystem(a, arg);
 	} else if (key == ARGP_KEY_ARG) {
 		a->names[a->nr_names++] = arg;
 	} else if (key == ARGP_KEY_END) {
@@ -254,9 +321,22 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	return 0;
 }
 
+/* Replaces a path by the filesystem's name, which is kept in BUF. */
+static bool take_name(struct snapshot_args *a, char buf[CONFIG_NAME_MAX])
+{
+	const bool only_shows = verb_of(a)->run == snapshot_schedule && !a->has_counts && !a->off;
+
+	if (!a->fs || !mounted_is_path(a->fs))
+		return true;
+	a->path = a->fs;
+	a->fs = mounted_name("snapshot", a->path, only_shows ? FS_INSPECT : verb_of(a)->intent,
+			     buf);
+	return a->fs;
+}
+
 int cmd_snapshot(int argc, char **argv)
 {
-	_cleanup_free_ char **names = calloc((size_t)argc, sizeof(*names));
+	_cleanup_free_ const char **names = calloc((size_t)argc, sizeof(*names));
 	struct snapshot_args a = { .names = names };
 	const struct cli_option options[] = {
 		{ "json", 'j', NULL, 0, "list, schedule, diff: as JSON", .flag = &a.json },
@@ -280,17 +360,23 @@ int cmd_snapshot(int argc, char **argv)
 		{ 0 },
 	};
 	_cleanup_node_ struct cli_node n = { 0 };
+	char fs[CONFIG_NAME_MAX];
 	LINK_SCOPE(l);
 
 	if (!names)
 		abort();
 	cli_parse(argc, argv, options, parse,
 		  "Takes, schedules, compares, restores and copies snapshots of a filesystem.\v"
+		  "FILESYSTEM is a name or a path, and home@tue is short for home tue. "
 		  "Users find their old files in the unlisted .snapshots of each directory.",
 		  &a);
-	if (cli_connect("snapshot", &n, ASK_MS) < 0)
+	if (!verb_of(&a)->run && published_is_needed())
+		return take_name(&a, fs) ? snapshot_list_own(&a) : 1;
+	if (cli_connect("snapshot", &n, ASK_MS) < 0 || !take_name(&a, fs))
 		return 1;
 	if (!verb_of(&a)->run)
 		return snapshot_list(&n, &a);
-	return link_open(&n, a.fs, &l) < 0 ? 1 : verb_of(&a)->run(l, &a);
+	if (link_open(&n, a.fs, &l) < 0 || !shorten_names(l, &a))
+		return 1;
+	return verb_of(&a)->run(l, &a);
 }

@@ -8,9 +8,11 @@
 
 struct snapshot_args {
 	const char *verb, *fs;
-	char **names; /* the words after the filesystem */
+	const char *path; /* that was given for the filesystem, or NULL */
+	const char **names; /* of snapshots */
 	size_t nr_names;
 	const char *since;
+	bool is_joined; /* the first name came as FILESYSTEM@SNAPSHOT */
 	bool json, force, hold, off, no_space, has_counts;
 	uint32_t keep[SNAPSHOT_PERIODS];
 	bool is_named[SNAPSHOT_PERIODS]; /* the command gives that count */
@@ -26,6 +28,8 @@ void schedule_print(const char *fs, const json_t *counts);
 
 /* A->fs NULL: of all filesystems. */
 int snapshot_list(struct cli_node *n, const struct snapshot_args *a);
+/* The same through the mount, for a user who cannot read the node's key. */
+int snapshot_list_own(const struct snapshot_args *a);
 int snapshot_schedule(struct link *l, const struct snapshot_args *a);
 int snapshot_diff(struct link *l, const struct snapshot_args *a);
 int snapshot_send(struct link *l, const struct snapshot_args *a);

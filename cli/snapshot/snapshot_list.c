@@ -36,17 +36,20 @@ static int add_snapshot(struct link *l, const struct snapshot *s, bool has_space
 						     s->flags & SNAPSHOT_IN_DOUBT));
 }
 
-static int add_filesystem(struct cli_node *n, const char *name, bool has_space, json_t *list)
+static int add_filesystem(struct cli_node *n, const char *name, const struct snapshot_args *a,
+			  json_t *list)
 {
+	const char *only = a->nr_names ? a->names[0] : NULL;
 	json_auto_t *rows = json_array();
 	const struct snapshot *base;
 	size_t nr_removed = 0, nr_temporary = 0;
 	LINK_SCOPE(l);
 
-	if (link_open(n, name, &l) < 0)
+	if (link_open(n, name, &l) < 0 || (only && !link_find(l, only)))
 		return 1;
 	for (const struct snapshot *s = l->table.all; s < l->table.all + l->table.nr; s++) {
-		int r = snapshot_is_listed(s) ? add_snapshot(l, s, has_space, rows) : 0;
+		const bool is_wanted = snapshot_is_listed(s) && (!only || !strcmp(s->name, only));
+		int r = is_wanted ? add_snapshot(l, s, !a->no_space, rows) : 0;
 
 		if (r < 0 && r != -ESTALE)
 			return link_explain(l, s->name, r);
@@ -124,10 +127,10 @@ int snapshot_list(struct cli_node *n, const struct snapshot_args *a)
 		if (n->config->fs[i].copies && !n->config->fs[i].is_data &&
 		    (n->config->level >= SNAPSHOT_LEVEL || !i))
 			json_array_append_new(names, json_string(n->config->fs[i].name));
-	if (a->fs && add_filesystem(n, a->fs, !a->no_space, list))
+	if (a->fs && add_filesystem(n, a->fs, a, list))
 		return 1;
 	json_array_foreach(names, i, name)
-		status |= add_filesystem(n, json_string_value(name), !a->no_space, list);
+		status |= add_filesystem(n, json_string_value(name), a, list);
 	if (a->json)
 		cli_print_json(json_pack("{sO}", "filesystems", list));
 	else if (json_array_size(list))

@@ -40,7 +40,7 @@ configure_sysroot() # DIRECTORY
 install_sysroot()
 {
 	local work=$STATE/sysroot new=$SYSROOT.new packages dir deb
-	[[ $(cat "$SYSROOT/.packages" 2>/dev/null) != "$(sysroot_packages)" ]] || return 0
+	[[ $(sort "$SYSROOT/.packages" 2>/dev/null) != "$(sysroot_packages | sort)" ]] || return 0
 	say "unpacking Debian for arm64 into $SYSROOT"
 	mapfile -t packages < <(sysroot_packages)
 	find_mirror

@@ -19,7 +19,7 @@ call() # FUNCTION ARGUMENT...
 	# shellcheck source=install-deps
 	. "$CFS_SRCDIR/install-deps"
 	export DPKG_ADMINDIR=$work
-	LOG=$work/log VERSION_ID=12
+	LOG=$work/log
 	: >"$LOG"
 	apt() { printf '%s\n' "apt $*" 'Remv other-qemu [1]' >>"$LOG"; }
 	"$@"

@@ -71,6 +71,13 @@ must_explain "write TYPE ID" 'user 1001 - - - 100 KiB\n' cluster/cfs/root/quota
 write '\357\273\277user 1001 - - - 2k\r\n' cluster/cfs/root/quota
 must_say "user 1001 0 2147483648 0 2000 " on node1 cat /cluster/proc/cluster/cfs/root/quota
 
+step "the choice of a profile"
+printf '[%s]\naws_access_key_id=a\naws_secret_access_key=b\naws_session_token=c\n' home work | on node1 tee /run/keys >/dev/null
+add_tier() { on node1 cfs tier add cold s3://b --endpoint http://127.0.0.1:9000 --credentials /run/keys "$@"; }
+must_fail "several profiles (home, work): choose one with --profile" add_tier
+must_fail "session token" add_tier --profile work
+must_fail "add --credentials" on node1 cfs tier set cold --profile work
+
 step "node names and lists"
 on node1 cfs fs create a --at /cluster/a/ --on "Node1, node2.example.org" --server NODE2
 must_be "the server" "$(on node1 cat /cluster/proc/cluster/cfs/a/server)" node2

@@ -30,7 +30,7 @@ submit() # NAME SBATCH-OPTION...
 		sbatch --parsable --requeue --output out "$@" batch' sh "$1" "$(cat)" "${@:2}")
 }
 
-submit_line() # NAME SECONDS-BETWEEN-SAVES SBATCH-OPTION...
+submit_line() # NAME TIME-BETWEEN-SAVES SBATCH-OPTION...
 {
 	submit "$1" "${@:3}" <<-END
 	#!/bin/bash
@@ -109,7 +109,7 @@ scene_travel()
 	local name
 	set -- task7 step line
 	step "on node1: a whole script as a task of an array, another with srun, and one line of a third"
-	submit_line line 30 --time 60
+	submit_line line 30s --time 60
 	submit_whole_scripts
 	for name; do eventually 30 "$name has started" has_printed "$name" 1; done
 	start_no_jobs
@@ -184,7 +184,7 @@ scene_endings()
 scene_slow_save()
 {
 	step "Slurm kills a job in the middle of a save, because its script has died"
-	submit_line slow 2
+	submit_line slow 2s
 	must_run_confined node1 slow 1
 	in_guest node1 bash -c 'daemon=$(pgrep -o -x cfs-migrated)
 		is_saving() { [[ $(</proc/$1/status) == *"tracing stop"* ]]; }

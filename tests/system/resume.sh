@@ -142,7 +142,7 @@ user node1 "flock -w 30 held/cfs-resume.lock true"
 must_be "what is left of the job" "$(on node2 pgrep -fx 'sleep 1000' || true)" ""
 
 step "a job that cannot be saved says so, and runs on"
-said=$(user node1 "cfs run --resume=saved --every 1 sh -c 'exec 3>/proc/self/comm
+said=$(user node1 "cfs run --resume=saved --every 1s sh -c 'exec 3>/proc/self/comm
 	until [ -s why ]; do sleep 0.1; done; echo done' 2>why; cat why")
 [[ $said == done*"cannot save the job"* ]] || fail "it said: $said"
 

@@ -80,7 +80,7 @@ must_fail "" on node2 pgrep -f 'sim cancelled'
 
 step "the memory limit holds, and a checkpoint does not count against it"
 greedy=$(submit greedy "python3 -c 'b\"x\" * (400 << 20)'" --exclude node3)
-large=$(submit large "--every 1 python3 -c 'import glob, os, time
+large=$(submit large "--every 1s python3 -c 'import glob, os, time
 memory = b\"x\" * (130 << 20)
 while not glob.glob(\"cfs-resume-%s-*/checkpoint\" % os.getenv(\"SLURM_JOB_ID\")): time.sleep(0.2)'" --exclude node3)
 eventually 30 "the greedy job is killed" has_field "$greedy" State OUT_OF_MEMORY
@@ -91,7 +91,7 @@ step "a job whose node dies continues on another"
 as_ada mkdir own
 as_ada touch own/orphan.hold
 slurm node1 scontrol update 'NodeName=node[1-2]' State=DRAIN Reason=test
-orphan=$(submit orphan "--every 3 python3 ../sim orphan 200" --chdir /cluster/ada/own)
+orphan=$(submit orphan "--every 3s python3 ../sim orphan 200" --chdir /cluster/ada/own)
 eventually 60 "it has a checkpoint" as_ada sh -c "test -s own/orphan.starts -a cfs-resume-$orphan-*/checkpoint -nt own/orphan.starts"
 slurm node1 scontrol update 'NodeName=node[1-2]' State=RESUME
 sleep 1

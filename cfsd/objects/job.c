@@ -192,6 +192,13 @@ bool job_is_durable(struct volume *v, uint64_t lsn)
 	return lsn <= s->durable_lsn;
 }
 
+bool job_may_replace_blocks(const struct volume *v)
+{
+	const struct snapshot_service *snapshots = &v->serving->snapshots;
+
+	return snapshots->is_recovered && !saver_has_pending(&snapshots->saver);
+}
+
 int job_stamp(struct volume *v, uint64_t ino)
 {
 	struct inode in;

@@ -37,6 +37,8 @@ bool job_may_log(const struct volume *v, uint64_t *logged_ms);
 
 /* Is the metadata up to LSN durable on all in-sync replicas? If not, it begins a sync. */
 bool job_is_durable(struct volume *v, uint64_t lsn);
+/* Not while snapshots have pending blocks: the next primary must compare those without a fetch. */
+bool job_may_replace_blocks(const struct volume *v);
 /* Adds a new stamp for the file to v->txn, or a resync would keep its old backing file. */
 int job_stamp(struct volume *v, uint64_t ino);
 /* Commits E with what is in v->txn, unless BUILT is an error. */

@@ -226,17 +226,15 @@ static int commit_job(struct volume *v, struct pack_job *job)
 
 static void finish_put(struct volume *v, struct pack_job *job)
 {
-	const struct snapshot_service *snapshots = &v->serving->snapshots;
 	struct object_service *s = &v->serving->objects;
 	int r = job->put.status;
 
 	if (r < 0 || !s->is_spreading) {
 		job_discard(v, &job->object);
-	} else if (snapshots->is_recovered && !saver_has_pending(&snapshots->saver)) {
+	} else if (job_may_replace_blocks(v)) {
 		r = commit_job(v, job);
 		s->mover.moved_ms = volume_now_ms(v);
 	} else {
-		/* The next primary must be able to compare pending blocks without a fetch. */
 		return;
 	}
 	end_job(v, job, r);

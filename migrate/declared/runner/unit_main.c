@@ -41,7 +41,7 @@ static bool load_variables(const char *setting)
 		return true;
 	if (r) {
 		print_error("cfs: EnvironmentFile: %s: %s: %s\n", path, strerror(-r),
-			    r == -EFBIG ? "it may have up to 1 MiB" :
+			    r == -EFBIG ? "the limit is 1 MiB" :
 					  "the job's user must be able to read it on each node");
 		return false;
 	}

@@ -7,6 +7,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/bytes.h"
 #include "common/log.h"
@@ -19,6 +20,7 @@ static const char *const point_names[] = {
 
 struct armed {
 	int action; /* > 0 a signal, < 0 an errno, 0 not armed */
+	unsigned sleep_s; /* in place of an action */
 	atomic_int countdown;
 };
 
@@ -36,8 +38,9 @@ static void arm(char *spec)
 				  !strcmp(action, "stop")	   ? SIGSTOP :
 				  !strncmp(action, "fail=", 5) ? -atoi(action + 5) :
 								 0;
+		armed[i].sleep_s = !strncmp(action, "sleep=", 6) ? (unsigned)atoi(action + 6) : 0;
 		atomic_store(&armed[i].countdown, spec ? atoi(spec) : 1);
-		if (armed[i].action)
+		if (armed[i].action || armed[i].sleep_s)
 			return;
 	}
 	log_error("fault", "CFS_FAULT: no such point or action: %s", name);
@@ -58,11 +61,14 @@ int fault_hit(enum fault_point point)
 	struct armed *a = &armed[point];
 
 	pthread_once(&once, arm_all);
-	if (!a->action || atomic_fetch_sub(&a->countdown, 1) != 1)
+	if ((!a->action && !a->sleep_s) || atomic_fetch_sub(&a->countdown, 1) != 1)
 		return 0;
 	log_warn("fault", "CFS_FAULT: injecting the fault %s", point_names[point]);
 	if (a->action < 0)
 		return a->action;
-	raise(a->action);
+	if (a->sleep_s)
+		sleep(a->sleep_s);
+	else
+		raise(a->action);
 	return 0;
 }

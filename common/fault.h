@@ -3,7 +3,7 @@
  * Fault points: places where a test makes something fail on purpose.
  *
  * CFS_FAULT=name:action[:nth] arms one (a comma separates several): action `kill` (SIGKILL to the process), `stop`
- * (SIGSTOP) or an errno name's number as `fail=28`; nth (default 1) is the visit at which it strikes, once.
+ * (SIGSTOP), `sleep=SECONDS` or an errno name's number as `fail=28`; nth (default 1) is the visit at which it strikes, once.
  */
 #ifndef CFS_COMMON_FAULT_H
 #define CFS_COMMON_FAULT_H

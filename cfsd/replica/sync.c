@@ -26,8 +26,11 @@
 #include "common/log.h"
 #include "fs/inode/inode.h"
 
-/* Longer than any disk should take; one that takes longer is let go. */
-enum { MEMBER_SYNC_MS = 20000 };
+/*
+ * A member that takes longer than MEMBER_SYNC_MS is let go. But a busy hard disk can need that long, so the member may also
+ * take a multiple of the time that the same sync takes here, up to MEMBER_SYNC_MAX_MS.
+ */
+enum { MEMBER_SYNC_MS = 20000, MEMBER_SYNC_FACTOR = 10, MEMBER_SYNC_MAX_MS = 120000 };
 
 /* A program that goes on syncing has this long to make the next note durable itself. */
 enum { NOTE_GRACE_MS = 100 };
@@ -37,6 +40,7 @@ enum asked { ASKED_NOT, ASKED, ASKED_DONE };
 /* The `own` of a request in WAIT_DISKS. */
 struct sync_job {
 	bool begun, local_done;
+	uint64_t begun_ms, local_ms; /* when it began, and how long it took here */
 	bool retries; /* the request runs again afterwards */
 	struct {
 		uint32_t node;
@@ -109,12 +113,21 @@ static int ask_member(struct volume *v, uint64_t ino, uint64_t lsn, struct erran
 	return errand_call(v, MSG_repl_sync, &req, e);
 }
 
+static bool may_take_longer(const struct volume *v, const struct sync_job *job)
+{
+	const uint64_t waited_ms = volume_now_ms(v) - job->begun_ms;
+
+	return waited_ms < MEMBER_SYNC_MAX_MS && (!job->local_done || waited_ms < MEMBER_SYNC_FACTOR * job->local_ms);
+}
+
 static void member_done(struct volume *v, const struct errand *e, int status, const void *rep)
 {
 	(void)rep;
 	/* A member that failed is waited for until it is dropped from the set, and asked anew if it comes back before. */
 	*member_state(e->r->own, e->node) = status < 0 ? ASKED_NOT : ASKED_DONE;
-	if (status < 0 && status != -ECONNRESET && status != -ECANCELED) {
+	if (status == -ETIMEDOUT && may_take_longer(v, e->r->own)) {
+		volume_wake(v);
+	} else if (status < 0 && status != -ECONNRESET && status != -ECANCELED) {
 		log_warn("fs", "%s: node %u cannot make its copy durable: %s", v->name, e->node, strerror(-status));
 		follower_lose(v, e->node);
 	}
@@ -172,7 +185,8 @@ static void local_done(void *ctx, int status)
 	/* The kernel tells of lost pages once, so another sync may have been told of those that this one was to write. */
 	if (!status && r->v->sync_failed)
 		status = -EIO;
-	((struct sync_job *)r->own)->local_done = !status;
+	job_of(r)->local_done = !status;
+	job_of(r)->local_ms = volume_now_ms(r->v) - job_of(r)->begun_ms;
 	if (!request_is_answered(r) && status < 0)
 		reply_now(r, failure(r->v, status));
 	request_unref(r);
@@ -263,6 +277,7 @@ bool sync_step(struct volume *v)
 	want_intent_log(v, r->needs.syncs);
 	r->refs++;
 	job_of(r)->begun = true;
+	job_of(r)->begun_ms = volume_now_ms(v);
 	/* sync_check() asks the members at the end of this turn, when they have been sent the record. */
 	volume_wake(v);
 	return true;

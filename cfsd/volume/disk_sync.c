@@ -10,6 +10,7 @@
 #include "cfsd/store/intent_log.h"
 #include "cfsd/volume/errand.h"
 #include "common/cleanup.h"
+#include "common/fault.h"
 #include "fs/inode/inode.h"
 #include "fs/objects/object.h"
 
@@ -34,7 +35,8 @@ static int sync_in_worker(struct store *s, void *ctx)
 {
 	const struct waiter *w = ctx;
 	struct data *d = store_data(s);
-	int r = store_sync(s, w->wish.ino);
+	int r = (w->wish.ino > INODE_ROOT ? fault_hit(FAULT_file_sync) : 0) ?:
+			store_sync(s, w->wish.ino);
 
 	if (!r && w->is_object && d->ops->uncache)
 		d->ops->uncache(d, w->wish.ino, 0, OBJECT_SIZE_MAX);

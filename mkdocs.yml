@@ -50,6 +50,7 @@ nav:
       - arm64: arm64.md
       - Corosync: corosync.md
       - Monitoring: monitoring.md
+      - Notifications: notifications.md
       - Cockpit: cockpit.md
       - Snapshots: snapshots.md
       - Disks: disks.md
@@ -101,6 +102,7 @@ nav:
       - Unix socket relay: design/unix-sockets.md
       - Home's processes by pid: design/pids.md
       - Events and hooks: design/events.md
+      - Notifications: design/notifications.md
       - Local files: design/local-files.md
       - Cluster addresses: design/services.md
       - Process list: design/procfs.md

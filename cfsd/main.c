@@ -18,6 +18,7 @@
 #include "cfsd/cfsd.h"
 #include "cfsd/corosync.h"
 #include "cfsd/event_log.h"
+#include "cluster/config/config_notify.h"
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/process/child.h"
@@ -62,7 +63,8 @@ struct program {
 	uv_timer_t patience, pid_max, mounts;
 	struct proc_service *procs;
 	struct reporter reporter;
-	struct child *migrated, *publisher, *exitwatch;
+	struct child *migrated, *publisher, *exitwatch, *notifier;
+	bool may_notify;
 	struct facts facts;
 	struct disk_service disks;
 	struct tier_service tiers;
@@ -360,6 +362,19 @@ static void start_publisher(struct program *d)
 		log_warn("cfsd", "cannot start cfs-status (%s): only root can run cfs status on this node", strerror(-r));
 }
 
+static void follow_notifier(struct program *d)
+{
+	int r;
+
+	if (!d->may_notify || !d->cfsd.config || !config_node_notifies(d->cfsd.config, d->cfsd.id.id)) {
+		child_stop(d->notifier);
+		d->notifier = NULL;
+	} else if (!d->notifier && (r = child_start(&d->cfsd.loop, "cfs-notify", "cli", &d->notifier)) < 0) {
+		log_error("cfsd", "cannot start cfs-notify (%s): this node sends no notifications; install all of CFS and restart cfsd", strerror(-r));
+		d->may_notify = false;
+	}
+}
+
 static void start_exitwatch(struct program *d)
 {
 	char pid[16];
@@ -416,6 +431,8 @@ static int start_processes(struct program *d)
 	/* It finds the state by the same means as we. */
 	setenv(STATE_DIR_ENV, d->cfsd.state_dir, 1);
 	start_publisher(d);
+	d->may_notify = true;
+	follow_notifier(d);
 	start_exitwatch(d);
 	shm_launcher_init(&d->shm, &d->cfsd.loop, d->cfsd.rpc);
 	r = child_start(&d->cfsd.loop, "cfs-migrated", "migrate", &d->migrated);
@@ -435,6 +452,7 @@ static void on_configured(struct cfsd *cfsd)
 	keepers_follow(&((struct program *)cfsd)->keepers, cfsd->config);
 	launcher_follow(((struct program *)cfsd)->vips, cfsd->config);
 	reporter_follow(&((struct program *)cfsd)->reporter);
+	follow_notifier((struct program *)cfsd);
 	tier_service_configured(&((struct program *)cfsd)->tiers);
 	disk_service_follow(&((struct program *)cfsd)->disks);
 }
@@ -468,6 +486,8 @@ static void on_leaving(struct cfsd *cfsd)
 	uv_unref((uv_handle_t *)&d->patience);
 	child_stop(d->migrated);
 	child_stop(d->publisher);
+	d->may_notify = false;
+	follow_notifier(d);
 	child_stop(d->exitwatch);
 	facts_release(&d->facts);
 	disk_service_release(&d->disks);

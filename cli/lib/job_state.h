@@ -28,6 +28,12 @@ struct job_summary {
 	bool is_down; /* it should run or have succeeded, and does not or has not */
 };
 
+/* Some of its copies are down, and others run. */
+static inline bool job_is_degraded(const struct job_summary *sum)
+{
+	return sum->is_down && sum->nr_running;
+}
+
 bool job_has_check(const struct config_job *job);
 const char *job_phase_name(enum job_phase phase);
 struct job_summary job_copy_summary(const struct config *c, const struct config_job *job,

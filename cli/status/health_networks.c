@@ -42,15 +42,15 @@ static void add_failed_network(const struct health_report *r, size_t target, siz
 	if (nr > 1)
 		snprintf(more, sizeof(more), " and %zu more", nr - 1);
 	if (nr)
-		json_array_append_new(
-			list,
+		json_object_set_new(
+			list, hosts.v[host],
 			json_sprintf("%s%s cannot reach %s at %s, only at another of its addresses",
 				     first, more, to->name, hosts.v[host]));
 }
 
 json_t *health_failed_networks(const struct health_report *r)
 {
-	json_t *list = json_array();
+	json_t *list = json_object();
 
 	for (size_t t = 0; t < r->map.nr_targets; t++)
 		for (size_t host = 0; host < HOSTS_MAX; host++)

@@ -31,7 +31,8 @@ int health_ask(const struct cli_node *n, const struct config *c, const bool *ans
 	       struct health_report *ret_report);
 void health_release(struct health_report *r);
 
-/* health_networks.c. A text for each address that fails while its node has another that works. */
+/* health_networks.c. For each address that fails while its node has another that works, the object
+ * has a text. */
 json_t *health_failed_networks(const struct health_report *r);
 
 /* health_show.c */

@@ -100,11 +100,12 @@ static void print_unreachable(const struct health_report *r)
 static void print_failed_networks(const struct health_report *r)
 {
 	json_t *list = health_failed_networks(r), *text;
-	size_t i;
+	const char *address;
+	size_t i = 0;
 
-	json_array_foreach(list, i, text)
+	json_object_foreach(list, address, text)
 		printf("%sWARNING: %s. Check the links and firewalls of that network.\n",
-		       i ? "" : "\n", json_string_value(text));
+		       i++ ? "" : "\n", json_string_value(text));
 	json_decref(list);
 }
 

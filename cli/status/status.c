@@ -215,6 +215,8 @@ struct status *status_ask(const char *verb, const struct cli_node *n, enum statu
 		uv_sleep(HANDOVER_PAUSE_MS);
 		s = ask_once(verb, n, scope);
 	}
+	if (s)
+		status_ask_since(s, n);
 	return s;
 }
 

@@ -18,6 +18,9 @@
 /* The values are the exit statuses of cfs status --check. */
 enum status_verdict { STATUS_HEALTHY, STATUS_DEGRADED, STATUS_DOWN };
 
+/* Stands in the id of a problem that several data volumes share. */
+#define STATUS_ALL_VOLUMES "data volumes"
+
 /* Whom to ask in a large cluster. In a small one it is always every node. */
 enum status_scope {
 	STATUS_SUMMARY, /* the leader, and a bounded number of nodes */
@@ -48,7 +51,7 @@ struct status {
 	json_t *transports; /* cli/status/transports.h; NULL before status_ask_transports() */
 	struct node_latencies *latencies; /* for each node; NULL before status_ask_latencies() */
 	enum status_verdict verdict;
-	json_t *problems; /* objects with severity, kind, text and remedy; the worst come first */
+	json_t *problems; /* the objects that cfs-status(1) describes; the worst come first */
 };
 
 /* status.c. Asks the cluster and judges it. NULL after saying why on stderr ("cfs VERB: ..."). */
@@ -72,7 +75,14 @@ bool status_fs_is_served(const struct status *s, size_t fs);
 void status_judge(struct status *s);
 const char *status_verdict_name(enum status_verdict verdict);
 
+/* status_causes.c, pure. Sets the field "cause" of the problems. */
+void status_find_causes(struct status *s);
+/* status_since.c. Sets the field "since" of the problems for which the cluster knows it. */
+void status_ask_since(struct status *s, const struct cli_node *n);
+
 /* status_show.c */
+/* A full disk does not count. Needs the usages. */
+bool status_node_is_filling(const struct status *s, const struct config_node *n);
 json_t *status_json(const struct status *s);
 /* These print on stdout. */
 void status_print_table(const struct status *s);

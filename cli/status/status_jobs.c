@@ -23,6 +23,10 @@ json_t *status_job_remedy(const char *name, enum job_phase phase)
 		return json_sprintf("Provide what it waits for, or change it with cfs job set %s "
 				    "as root.",
 				    name);
+	case PHASE_SCHEDULED:
+		return json_sprintf(
+			"Read cfs job logs %s as root, and remove the cause before the next run.",
+			name);
 	default:
 		return json_sprintf("If that lasts, read cfs job logs %s as root.", name);
 	}
@@ -66,7 +70,8 @@ static void print_down(const json_t *job)
 {
 	const char *reason = field_text(job, "reason");
 
-	printf("JOB DOWN: %s (%s", field_text(job, "name"), field_text(job, "state"));
+	printf("JOB %s: %s (%s", field_integer(job, "running") ? "DEGRADED" : "DOWN",
+	       field_text(job, "name"), field_text(job, "state"));
 	if (field_integer(job, "wanted") > 1)
 		printf(", %lld of %lld copies run", field_integer(job, "running"),
 		       field_integer(job, "wanted"));

@@ -40,11 +40,27 @@ const char *status_verdict_name(enum status_verdict verdict)
 	return names[verdict];
 }
 
+/* What a problem is about. A problem's id has its kind, the first of the names, and `detail`. */
+struct subject {
+	const char *filesystem, *job, *node, *detail;
+};
+
+#define ABOUT(...) (&(struct subject){ __VA_ARGS__ })
+
+static json_t *id_of(const char *kind, const struct subject *about)
+{
+	const char *name = about->filesystem ?: about->job ?: about->node;
+
+	return json_sprintf("%s%s%s%s%s", kind, name ? ":" : "", name ?: "",
+			    about->detail ? ":" : "", about->detail ?: "");
+}
+
 /* Takes REMEDY, which is whole sentences. */
-__attribute__((format(printf, 5, 6))) static void report(struct status *s,
+__attribute__((format(printf, 6, 7))) static void report(struct status *s,
 							 enum status_verdict severity,
-							 const char *kind, json_t *remedy,
-							 const char *fmt, ...)
+							 const char *kind,
+							 const struct subject *about,
+							 json_t *remedy, const char *fmt, ...)
 {
 	json_t *text;
 	va_list ap;
@@ -52,9 +68,12 @@ __attribute__((format(printf, 5, 6))) static void report(struct status *s,
 	va_start(ap, fmt);
 	text = json_vsprintf(fmt, ap);
 	va_end(ap);
-	json_array_append_new(s->problems, json_pack("{s:s, s:s, s:o, s:o}", "severity",
-						     status_verdict_name(severity), "kind", kind,
-						     "text", text, "remedy", remedy));
+	json_array_append_new(s->problems,
+			      json_pack("{ss ss so so so sn sn ss? ss? ss?}", "severity",
+					status_verdict_name(severity), "kind", kind, "text", text,
+					"remedy", remedy, "id", id_of(kind, about), "cause",
+					"since", "node", about->node, "filesystem",
+					about->filesystem, "job", about->job));
 	if (severity > s->verdict)
 		s->verdict = severity;
 }
@@ -73,7 +92,10 @@ static void report_fs(struct status *s, enum status_verdict severity, const char
 			problem = other;
 	}
 	if (!problem) {
-		report(s, severity, kind, json_incref(remedy), "%s %s %s", fs_noun(fs), fs->name,
+		report(s, severity, kind,
+		       fs->is_data ? ABOUT(.detail = STATUS_ALL_VOLUMES) :
+				     ABOUT(.filesystem = fs->name),
+		       json_incref(remedy), "%s %s %s", fs_noun(fs), fs->name,
 		       json_string_value(what));
 		problem = json_array_get(s->problems, json_array_size(s->problems) - 1);
 	}
@@ -107,14 +129,14 @@ static void judge_service(struct status *s)
 	struct outage outage;
 
 	if (!s->quorum) {
-		report(s, STATUS_DOWN, "no_quorum",
+		report(s, STATUS_DOWN, "no_quorum", ABOUT(0),
 		       json_string("Start cfsd on the voters that do not answer, or repair their "
 				   "network."),
 		       "this node finds no quorum");
 		return;
 	}
 	if (s->health.is_left_behind)
-		report(s, STATUS_DOWN, "left_behind",
+		report(s, STATUS_DOWN, "left_behind", ABOUT(0),
 		       json_string("Start cfsd on those voters. If they are gone for good, this "
 				   "node must join again."),
 		       "this node reaches no majority of the voters that it last knew");
@@ -131,18 +153,19 @@ static void judge_nodes(struct status *s)
 
 		/* A node that has never run cfsd may be a machine that only mounts. */
 		if (!status_node_is_up(s, i) && n->state != NODE_NEVERUP)
-			report(s, STATUS_DEGRADED, "node_down",
-			       json_sprintf("Start cfsd there, or repair its network. If it is "
+			report(s, STATUS_DEGRADED, "node_down", ABOUT(.node = n->name),
+			       json_sprintf("Start cfsd on %s, or repair its network. If it is "
 					    "gone for good, run cfs node remove %s.",
-					    n->name),
-			       "node %s is not up (%s)", n->name, status_node_state(s, i));
+					    n->name, n->name),
+			       "node %s is not up%s", n->name,
+			       s->quorum && n->state == NODE_COMINGUP ? " yet" : "");
 		if (status_node_is_up(s, i) && !site_quorum_allows(n->site_quorum))
-			report(s, STATUS_DEGRADED, "corosync",
+			report(s, STATUS_DEGRADED, "corosync", ABOUT(.node = n->name),
 			       json_string(site_quorum_remedy(n->site_quorum)),
 			       "node %s may not serve: %s", n->name,
 			       site_quorum_reason(n->site_quorum));
 		if (n->disk_full)
-			report(s, STATUS_DEGRADED, "disk_full",
+			report(s, STATUS_DEGRADED, "disk_full", ABOUT(.node = n->name),
 			       json_string("Delete files in /cluster, or run cfs disk add there."),
 			       "the disk of %s is full", n->name);
 	}
@@ -154,7 +177,7 @@ static void judge_tiers(struct status *s)
 	const char *name;
 
 	json_object_foreach(s->tier_problems, name, text)
-		report(s, STATUS_DEGRADED, "tier",
+		report(s, STATUS_DEGRADED, "tier", ABOUT(.detail = name),
 		       json_sprintf("Check the bucket, and the settings in cfs tier show %s.",
 				    name),
 		       "%s", json_string_value(text));
@@ -178,12 +201,12 @@ static void judge_spreading(struct status *s)
 		char size[UNITS_LEN];
 
 		if (*d->stuck)
-			report(s, STATUS_DEGRADED, "spreading",
+			report(s, STATUS_DEGRADED, "spreading", ABOUT(.filesystem = name),
 			       json_string("Remove the cause; the data then moves by itself."),
 			       "filesystem %s cannot %s (%s): %s", name, d->stuck,
 			       strerror(d->move_error), stuck_move_remedy(d->move_error));
 		if (lacking)
-			report(s, STATUS_DEGRADED, "under_replicated",
+			report(s, STATUS_DEGRADED, "under_replicated", ABOUT(.filesystem = name),
 			       json_sprintf("Wait until it has been copied: cfs fs show %s shows "
 					    "the progress.",
 					    name),
@@ -201,6 +224,7 @@ static void judge_coding(struct status *s)
 
 		if (a->short_of_shards)
 			report(s, a->coded_faults < 0 ? STATUS_DOWN : STATUS_DEGRADED, "shards",
+			       ABOUT(.filesystem = s->config->fs[i].name),
 			       json_string(
 				       "Bring back the missing nodes or disks, or join a node. CFS "
 				       "then rebuilds the shards: see cfs fs volumes."),
@@ -217,7 +241,7 @@ static void judge_missing(struct status *s)
 		char size[UNITS_LEN];
 
 		if (s->data.v[i].account.missing)
-			report(s, STATUS_DEGRADED, "missing",
+			report(s, STATUS_DEGRADED, "missing", ABOUT(.filesystem = name),
 			       json_sprintf("Restore or remove the files that cfs fs lost-files %s "
 					    "names, remove the snapshots that have them, and run "
 					    "cfs scrub %s.",
@@ -232,6 +256,7 @@ static void judge_schedules(struct status *s)
 	for (size_t i = 0; s->integrity && i < s->config->nr_fs; i++)
 		if (*s->integrity[i].snapshots.problem)
 			report(s, STATUS_DEGRADED, "snapshot_schedule",
+			       ABOUT(.filesystem = s->config->fs[i].name),
 			       json_string(
 				       "Remove the cause; the schedule then continues by itself."),
 			       "the snapshot schedule of %s has stopped: %s", s->config->fs[i].name,
@@ -246,6 +271,8 @@ static void judge_disks(struct status *s)
 	json_array_foreach(s->disks, i, disk)
 		if (*field_text(disk, "error"))
 			report(s, STATUS_DEGRADED, "disk_failed",
+			       ABOUT(.node = field_text(disk, "node"),
+				     .detail = field_text(disk, "dir")),
 			       json_string(disks_remedy(s->disks, i)),
 			       "the disk %s of %s has failed: %s", field_text(disk, "dir"),
 			       field_text(disk, "node"), field_text(disk, "error"));
@@ -272,7 +299,8 @@ static void judge_replicas(struct status *s)
 			report_fs(s, STATUS_DEGRADED, "no_answer", json_string(READ_SERVER_LOG), fs,
 				  json_string("has a server that does not answer"));
 		else if (s->health.serving[i] == SERVING_UNKNOWN)
-			report(s, STATUS_DEGRADED, "no_answer", json_string(READ_SERVER_LOG),
+			report(s, STATUS_DEGRADED, "no_answer", ABOUT(.filesystem = fs->name),
+			       json_string(READ_SERVER_LOG),
 			       "the server of filesystem %s does not answer", fs->name);
 	}
 }
@@ -303,7 +331,8 @@ static void judge_unchecked(struct status *s)
 		const int err = it->err ?: i < s->data.nr ? s->data.v[i].err : 0;
 
 		if (it->fs && err && err != -ENOSYS)
-			report(s, STATUS_DEGRADED, "no_answer", json_string(READ_SERVER_LOG),
+			report(s, STATUS_DEGRADED, "no_answer", ABOUT(.filesystem = it->name),
+			       json_string(READ_SERVER_LOG),
 			       "%s %s cannot be checked for damage, because %s %s",
 			       fs_noun(&s->config->fs[i]), it->name, it->server,
 			       integrity_err_text(err));
@@ -320,6 +349,7 @@ static void judge_silent_replicas(struct status *s)
 			if (it->replicas[i].err == -ETIMEDOUT &&
 			    !disks_has_node(s->disks, it->replicas[i].name))
 				report(s, STATUS_DEGRADED, "no_answer",
+				       ABOUT(.node = it->replicas[i].name),
 				       json_string("Check its disks, and the log of cfsd there."),
 				       "node %s has replicas, and does not answer",
 				       it->replicas[i].name);
@@ -342,6 +372,7 @@ static void judge_restores(struct status *s)
 	for (size_t i = 0; s->integrity && i < s->config->nr_fs; i++)
 		if (s->integrity[i].snapshots.is_interrupted)
 			report(s, STATUS_DEGRADED, "read_only",
+			       ABOUT(.filesystem = s->config->fs[i].name),
 			       json_string("Repeat the receive or the rollback."),
 			       "filesystem %s is read-only after an interrupted receive or "
 			       "rollback",
@@ -356,6 +387,7 @@ static void judge_links(struct status *s)
 		for (size_t to = 0; to < m->nr_targets; to++)
 			if (health_closed_ports(m, from, to))
 				report(s, STATUS_DEGRADED, "unreachable",
+				       ABOUT(.node = node_name_of(s->config, m->ids[to])),
 				       json_string("Check firewalls and routes, and the log of "
 						   "cfsd there."),
 				       "%s cannot connect to all ports of %s",
@@ -366,10 +398,10 @@ static void judge_links(struct status *s)
 static void judge_networks(struct status *s)
 {
 	json_t *list = health_failed_networks(&s->health), *text;
-	size_t i;
+	const char *address;
 
-	json_array_foreach(list, i, text)
-		report(s, STATUS_DEGRADED, "network",
+	json_object_foreach(list, address, text)
+		report(s, STATUS_DEGRADED, "network", ABOUT(.detail = address),
 		       json_string("Check the links and firewalls of that network."), "%s",
 		       json_string_value(text));
 	json_decref(list);
@@ -382,7 +414,7 @@ static void judge_votes(struct status *s)
 		const struct health_risk *risk = &s->health.risks[i];
 
 		if (!risk->fs && risk->remedy != REMEDY_JOIN)
-			report(s, STATUS_DEGRADED, "quorum_at_risk",
+			report(s, STATUS_DEGRADED, "quorum_at_risk", ABOUT(0),
 			       health_risk_remedy(s->config, risk),
 			       "the quorum would not survive the failure of %s",
 			       node_name_of(s->config, risk->node));
@@ -398,6 +430,7 @@ static void judge_external(struct status *s)
 		json_object_foreach(json_object_get(shared, "nodes"), node, state) {
 			if (*field_text(state, "drift"))
 				report(s, STATUS_DEGRADED, "drift",
+				       ABOUT(.filesystem = fs, .node = node),
 				       json_sprintf("Run cfs fs show %s for the cause, and repair "
 						    "the mount there.",
 						    fs),
@@ -410,11 +443,22 @@ static void judge_external(struct status *s)
 /* Every user sees these texts, so they leave out the reason. */
 static void judge_jobs(struct status *s)
 {
-	for (size_t i = 0; s->jobs && i < s->config->nr_jobs; i++)
-		if (status_job_is_problem(s, i))
-			report(s, STATUS_DEGRADED, "job_down",
-			       status_job_remedy(s->config->jobs[i].name, s->jobs[i].phase),
-			       "job %s is down", s->config->jobs[i].name);
+	for (size_t i = 0; s->jobs && i < s->config->nr_jobs; i++) {
+		const struct job_summary *sum = &s->jobs[i];
+		const char *name = s->config->jobs[i].name;
+
+		if (!status_job_is_problem(s, i))
+			continue;
+		if (job_is_degraded(sum))
+			report(s, STATUS_DEGRADED, "job_down", ABOUT(.job = name),
+			       status_job_remedy(name, sum->phase),
+			       "job %s is degraded: %u of %u copies run", name, sum->nr_running,
+			       sum->nr_wanted);
+		else
+			report(s, STATUS_DEGRADED, "job_down", ABOUT(.job = name),
+			       status_job_remedy(name, sum->phase), "job %s is down%s", name,
+			       sum->phase == PHASE_SCHEDULED ? ": its last run has failed" : "");
+	}
 }
 
 void status_judge(struct status *s)
@@ -443,4 +487,5 @@ void status_judge(struct status *s)
 	judge_silent_replicas(s);
 	judge_jobs(s);
 	count_further_volumes(s);
+	status_find_causes(s);
 }

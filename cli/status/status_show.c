@@ -9,6 +9,8 @@
 #include "cli/lib/json.h"
 #include "cli/lib/lookup.h"
 #include "cli/status/disks.h"
+#include "cli/status/notifications.h"
+#include "cli/status/problems.h"
 #include "cli/status/tiers.h"
 #include "cli/status/status.h"
 #include "cli/status/transports.h"
@@ -22,8 +24,7 @@
 /* A summary cuts each list of nodes or problems at this length. */
 enum { SHOWN_MAX = 8 };
 
-/* A full disk has its own report. */
-static bool is_filling(const struct status *s, const struct config_node *n)
+bool status_node_is_filling(const struct status *s, const struct config_node *n)
 {
 	const struct wire_usage *disk = usages_find(&s->usages, 0, n->id);
 
@@ -83,7 +84,7 @@ json_t *status_json(const struct status *s)
 		json_object_set_new(json_array_get(nodes, i), "rack",
 				    *n->rack ? json_string(n->rack) : json_null());
 		json_object_set_new(json_array_get(nodes, i), "disk_filling",
-				    json_boolean(is_filling(s, n)));
+				    json_boolean(status_node_is_filling(s, n)));
 		json_object_set_new(json_array_get(nodes, i), "corosync",
 				    json_string(site_quorum_name(n->site_quorum)));
 		json_object_set_new(json_array_get(nodes, i), "balance",
@@ -262,7 +263,7 @@ static size_t print_matching(const struct status *s, const char *heading, size_t
 
 static void print_filling(const struct status *s, size_t max_names)
 {
-	if (print_matching(s, "\nDISK FILLING:", max_names, is_filling))
+	if (print_matching(s, "\nDISK FILLING:", max_names, status_node_is_filling))
 		printf(". A disk there is over %d %% full. Add one with cfs disk add, delete "
 		       "files in /cluster, or run cfs fs balance.\n",
 		       DISK_FILLING_PERCENT);
@@ -363,17 +364,20 @@ static void print_stranded(const struct status *s)
 /* The worst come first. Thousands of one kind must not hide another kind. */
 static void print_problems(const struct status *s)
 {
-	json_auto_t *kinds = json_object();
+	json_auto_t *kinds = json_object(), *groups = problems_group(s->problems);
 	json_t *problem, *list;
 	const char *kind;
 	size_t i;
 
-	json_array_foreach(s->problems, i, problem)
+	json_array_foreach(groups, i, problem)
 		field_append(kinds, field_text(problem, "kind"), problem);
 	printf("health: %s\n", status_verdict_name(s->verdict));
 	json_object_foreach(kinds, kind, list) {
-		for (i = 0; i < json_array_size(list) && i < SHOWN_MAX; i++)
-			printf("  %s\n", field_text(json_array_get(list, i), "text"));
+		for (i = 0; i < json_array_size(list) && i < SHOWN_MAX; i++) {
+			fputs("  ", stdout);
+			problem_print_headline(stdout, json_array_get(list, i));
+			putchar('\n');
+		}
 		if (json_array_size(list) > SHOWN_MAX)
 			printf("  and %zu more of this kind\n", json_array_size(list) - SHOWN_MAX);
 	}
@@ -519,6 +523,7 @@ static void print_table(const struct status *s, bool is_short)
 	print_filling(s, max_names);
 	print_full(s, max_names);
 	status_print_space(s);
+	notifications_print_problems(c);
 	if (!s->quorum)
 		(s->leader ? print_stranded : print_no_quorum)(s);
 }
@@ -537,11 +542,12 @@ void status_print_full_table(const struct status *s)
 void status_print_check(const struct status *s)
 {
 	static const char *const words[] = { "HEALTHY", "DEGRADED", "DOWN" };
-	json_t *problem;
+	json_auto_t *groups = problems_group(s->problems);
+	json_t *group;
 	size_t i;
 
 	printf("%s: cluster %s%s", words[s->verdict], s->config->name,
 	       s->verdict == STATUS_HEALTHY ? "\n" : ": ");
-	json_array_foreach(s->problems, i, problem)
-		puts(field_text(problem, "text"));
+	json_array_foreach(groups, i, group)
+		problem_print_group(stdout, group, "  ", SIZE_MAX);
 }

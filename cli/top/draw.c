@@ -216,7 +216,7 @@ static int draw_jobs(int y, const json_t *sample)
 	x = paint_format(y, 1, STYLE_STRONG, "%zu declared job%s: ", nr, nr == 1 ? "" : "s");
 	if (nr_down) {
 		paint_text(y, 0, 1, STYLE_BAD, "!");
-		paint_format(y, x, STYLE_BAD, "%zu down (%s%s)", nr_down, name,
+		paint_format(y, x, STYLE_BAD, "%zu down or degraded (%s%s)", nr_down, name,
 			     nr_down > 1 ? ", ..." : "");
 	} else {
 		paint_text(y, x, COLS, STYLE_PLAIN, "none down");

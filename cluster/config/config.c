@@ -12,6 +12,7 @@
 #include "cluster/config/config_balance.h"
 #include "cluster/config/config_job.h"
 #include "cluster/config/config_keys.h"
+#include "cluster/config/config_notify.h"
 #include "cluster/config/config_pair.h"
 #include "cluster/config/config_rebuild.h"
 #include "cluster/config/config_service.h"
@@ -61,8 +62,9 @@ struct config *config_copy(const struct config *c)
 	copy->pairs = copy_list(c->pairs, c->nr_pairs * sizeof(*c->pairs));
 	copy->former_keys = copy_list(c->former_keys, c->nr_former_keys * sizeof(*c->former_keys));
 	copy->tiers = copy_list(c->tiers, c->nr_tiers * sizeof(*c->tiers));
-	/* Both run, because both replace pointers into C. */
-	if ((config_services_copy(copy, c) | config_jobs_copy(copy, c)) < 0 || (c->nr_pairs && !copy->pairs) ||
+	/* All three run, because they replace pointers into C. */
+	if ((config_services_copy(copy, c) | config_jobs_copy(copy, c) | config_notify_copy(copy, c)) < 0 ||
+	    (c->nr_pairs && !copy->pairs) ||
 	    (c->nr_nodes && !copy->nodes) || (c->nr_fs && !copy->fs) || (c->nr_shared && !copy->shared) ||
 	    (c->nr_ranges && !copy->ranges) || (c->nr_claims && !copy->claims) ||
 	    (c->nr_former_keys && !copy->former_keys) || (c->nr_tiers && !copy->tiers)) {
@@ -106,6 +108,7 @@ void config_unref(const struct config *c)
 	free(own->services);
 	free(own->tiers);
 	config_jobs_free(own);
+	config_notify_free(own);
 	free(own);
 }
 
@@ -448,6 +451,7 @@ static void put_optional_parts(struct wire_writer *w, const struct config *c)
 		{ c->last_job_id != 0, config_jobs_put },
 		{ config_keys_are_used(c), config_keys_put },
 		{ c->last_tier_id != 0, config_tiers_put },
+		{ config_notify_is_used(c), config_notify_put },
 	};
 	size_t nr = ARRAY_LEN(parts);
 
@@ -463,7 +467,8 @@ static void put_optional_parts(struct wire_writer *w, const struct config *c)
  * their hashes). 8: the addresses of jobs, the services and the settings of balancing follow, up to the last that is in use.
  * 9: so do the declared jobs, and a node's other addresses and rack follow its flags.
  * The bytes of ack_copies and auto_balance have more flags, for spreading. 10: the former also has flags for
- * the departed replicas and the settings of storage, which follow it. A node's classes follow its rack.
+ * the departed replicas and the settings of storage, which follow it. A node's classes follow its rack,
+ * and the documents of cfs notify follow the tiers.
  */
 int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 {
@@ -802,7 +807,7 @@ int config_decode(const void *buf, size_t len, const struct config **slot)
 	if (e == 0 && format >= CONFIG_ADDRESS_LEVEL)
 		e = config_addresses_get(&r, c) ?: config_services_get(&r, c) ?: config_balance_get(&r, c) ?: config_rebuild_get(&r, c) ?:
 		    config_pairs_get(&r, c) ?: config_jobs_get(&r, c) ?: config_keys_get(&r, c);
-	e = e ?: config_tiers_get(&r, c);
+	e = e ?: config_tiers_get(&r, c) ?: config_notify_get(&r, c);
 	if (e < 0 || r.p != r.end)
 		return e < 0 ? e : -EBADMSG;
 	config_set(slot, c);

@@ -174,6 +174,14 @@ static inline bool config_token_is_valid(const struct config_token *t, uint64_t 
 	return !t->used && now < t->expires;
 }
 
+/* Of config_notify.h. The values are wire and disk format. */
+enum notify_document { NOTIFY_TARGETS, NOTIFY_SETTINGS, NOTIFY_LEDGER, NR_NOTIFY_DOCUMENTS };
+
+struct config_document {
+	uint64_t revision; /* random, and new with each change; 0: it was never set */
+	char *text; /* NULL: it is empty */
+};
+
 struct config {
 	unsigned refs;
 	uint64_t version; /* raft index of the last change */
@@ -220,6 +228,7 @@ struct config {
 	struct config_tier *tiers; /* config_tier.h; sorted by id */
 	size_t nr_tiers;
 	uint32_t last_tier_id;
+	struct config_document notify[NR_NOTIFY_DOCUMENTS];
 	/* config_keys.h */
 	uint8_t ca[32], ca_state;
 	uint32_t ca_serial; /* how often the CA was replaced */

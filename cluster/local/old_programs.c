@@ -197,6 +197,7 @@ static const struct program {
 	{ "cfs-shmd", OLD_JOB, NULL },
 	{ "cfs-exitwatch", OLD_DAEMON, NULL },
 	{ "cfs-migrated", OLD_DAEMON, NULL },
+	{ "cfs-notify", OLD_DAEMON, NULL },
 	{ "cfs-vipd", OLD_DAEMON, NULL },
 	{ "cfs", OLD_EXPORTER, NULL, "metrics" },
 };

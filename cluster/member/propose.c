@@ -14,6 +14,7 @@
 #include <utlist.h>
 
 #include "cluster/config/config_job.h"
+#include "cluster/config/config_notify.h"
 #include "cluster/member/internal.h"
 
 enum { RETRY_MS = 40, MAX_WAITING = 256, CALL_MS = 500, COMMAND_MAX = 4096 };
@@ -313,6 +314,8 @@ static bool is_an_order(const struct wire_blob *b)
 		return b->len <= COMMAND_MAX;
 	case CMD_service_set:
 		return b->len <= SERVICES_COMMAND_MAX;
+	case CMD_notify_set:
+		return b->len <= NOTIFY_DOCUMENT_MAX + COMMAND_MAX;
 	case CMD_jobs_change:
 	case CMD_jobs_report:
 		return b->len <= CONFIG_JOBS_COMMAND_MAX;

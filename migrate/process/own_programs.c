@@ -12,7 +12,7 @@ bool own_programs_have(const char *name)
 		"cfs-group",	 "cfs-holder", "cfs-home",   "cfs-hooks",  "cfs-job",
 		"cfs-migrated",	 "cfs-moved",  "cfs-pages",  "cfs-shared", "cfs-status",
 		"cfs-stub",	 "cfs-shmd",   "cfs-unix",   "cfs-vipd",   "mount.fuse.cfs",
-		"cfs-exitwatch", "cfs-pids",   "cfs-lease",
+		"cfs-exitwatch", "cfs-pids",   "cfs-lease",  "cfs-notify",
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(names); i++)

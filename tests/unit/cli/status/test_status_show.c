@@ -48,7 +48,7 @@ static size_t capture(void (*print)(const struct status *s))
 Test(large_status, is_short_and_begins_with_each_kind_of_problem)
 {
 	static const char *const in_order[] = {
-		"health: degraded\n  node n1001 is not up (DOWN)",
+		"health: degraded\n  node n1001 is not up\n",
 		"and 992 more of this kind\n  the disk of n4901 is full",
 		"5000 nodes: 4000 UP, 1000 DOWN",
 		"\nn1001 ",
@@ -124,7 +124,7 @@ Test(large_status, only_the_jobs_of_root_are_problems_and_few_are_listed)
 	capture(status_print_table);
 	cr_expect(strstr(output,
 			 "declared jobs: 10 running, 90 waiting; of ordinary users' jobs, 30 down\n"
-			 "JOB DOWN: j30 (waiting, 1 of 2 copies run): why. Provide"),
+			 "JOB DEGRADED: j30 (waiting, 1 of 2 copies run): why. Provide"),
 		  "%s", output);
 	cr_expect(strstr(output, "set j37 as root.\nand 52 more: see cfs job list"), "%s", output);
 }

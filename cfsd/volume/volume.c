@@ -15,6 +15,7 @@
 #include "cfsd/store/store_repair.h"
 #include "cfsd/volume/budget.h"
 #include "cluster/config/times.h"
+#include "cluster/identity/made_marks.h"
 #include "common/log.h"
 #include "common/nsec.h"
 
@@ -196,7 +197,8 @@ void volume_update_journal(struct volume *v)
 static bool is_to_be_made(const struct volume *v, const struct config_fs *fs)
 {
 	return fs->epoch == 1 && fs->server == v->svc->conf.self && fs->nr_in_sync == 1 &&
-	       !store_is_formatted(v->store) && !copy_state_is_copying(v->store);
+	       !store_is_formatted(v->store) && !copy_state_is_copying(v->store) &&
+	       !made_mark_exists(v->svc->conf.state_dir, v->svc->config, v->fs);
 }
 
 static bool is_damage(int status)
@@ -256,6 +258,9 @@ static int open_store(struct volume *v, const struct config_fs *fs, uint32_t *re
 	}
 	if (r < 0)
 		return r;
+	/* A data volume that starts empty is noticed by the filesystems whose objects it lacks. */
+	if (fs->epoch == 1 && !fs->is_data && store_is_formatted(v->store))
+		made_mark_set(v->svc->conf.state_dir, v->svc->config, v->fs);
 	v->distrust = lost;
 	*ret_flags = 0;
 	if (!lost)

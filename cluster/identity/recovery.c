@@ -13,6 +13,7 @@
 
 #include "cluster/config/config_recover.h"
 #include "cluster/identity/disk_table.h"
+#include "cluster/identity/made_marks.h"
 #include "cluster/identity/state_dir.h"
 #include "cluster/raft/raft_store.h"
 #include "common/bytes.h"
@@ -285,8 +286,8 @@ bool recovery_is_unfinished(const char *state_dir)
 int recovery_finish(const char *state_dir)
 {
 	static int (*const steps[])(const char *state_dir, const struct config *c) = {
-		set_unused_replicas_aside, provide_ca_key, remove_log,	write_log,
-		config_file_store,	   write_identity, remove_plan,
+		set_unused_replicas_aside, made_marks_remove, provide_ca_key, remove_log, write_log,
+		config_file_store,	   write_identity,    remove_plan,
 	};
 	_cleanup_config_ const struct config *c = NULL;
 	_cleanup_free_ char *buf = NULL;

@@ -198,10 +198,10 @@ scene_snapshot_schedule()
 scene_drift()
 {
 	local node
-	for node in node1 node2; do on $node mkdir /run/source; done
+	for node in node1 node2; do on $node ln -s "$caught" /run/source; done
 	cfs fs create ext --type shared --source bind:/run/source --at /cluster/ext 2>/dev/null || true
 	await_problem drift:ext
-	for node in node3 node4; do on $node mkdir /run/source; done
+	for node in node3 node4; do on $node ln -s "$caught" /run/source; done
 	await_all_clear drift:ext
 	cfs fs destroy ext --force --yes >/dev/null
 }

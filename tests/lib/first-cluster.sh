@@ -38,7 +38,7 @@ follow_page() # NUMBER...: which of the steps 3 (a further disk) and 4 to run on
 	join 2 node2
 	join 2 node3
 	for number; do
-		for node in "${nodes[@]}"; do follow $number "$node"; done
+		for node in "${nodes[@]}"; do follow "$number" "$node"; done
 	done
 	for number in 5 6 7 8 9 10; do follow $number node1; done
 	must_be "the archive's mode" "$(on node1 sh -c 'stat -c %a /mnt/backup/home-*.tar')" 600

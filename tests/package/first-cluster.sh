@@ -4,6 +4,7 @@
 # The steps of docs/first-cluster.md work as typed, on three fresh systems with the package.
 # shellcheck source=tests/package/functions.sh
 . "$(dirname "$0")/functions.sh"
+# shellcheck source=tests/lib/first-cluster.sh
 . "$CFS_SRCDIR/tests/lib/first-cluster.sh"
 requires_packaging
 requires_program python3

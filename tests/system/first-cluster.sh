@@ -3,6 +3,7 @@
 #
 # The steps of docs/first-cluster.md work as typed, on three nodes that have only the programs.
 . "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=tests/lib/first-cluster.sh
 . "$CFS_SRCDIR/tests/lib/first-cluster.sh"
 requires_lab
 for program in python3 curl mkfs.ext4; do requires_program $program; done

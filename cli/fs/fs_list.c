@@ -17,6 +17,7 @@
 #include "cluster/local/shared.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
+#include "migrate/declared/log_file.h"
 
 /* The mount tells a path only to a caller who may enter the directories above it. NULL: it is not known. */
 static const char *path_by_name(const char *name, char buf[4 * PATH_MAX])
@@ -32,6 +33,16 @@ static const char *fixed_path(const struct config_fs *fs)
 	return fs->id == JUNCTION_ROOT_FS ? "/" : NULL;
 }
 
+/* The whole PATH on this machine. This asks no mount, since that may hang. */
+static json_t *directory_json(const char *path)
+{
+	char mount[PATH_MAX];
+
+	if (!*path || !log_file_find_mount(mount))
+		return json_null();
+	return json_sprintf("%s%s", ESCAPED_PATH(mount), strcmp(path, "/") ? path : "");
+}
+
 /* ROW has a name, and a path that is null unless it is fixed_path(). Returns ROW. */
 static json_t *add_path(json_t *row)
 {
@@ -40,6 +51,7 @@ static json_t *add_path(json_t *row)
 
 	if (path)
 		json_object_set_new(row, "path", json_string(path));
+	json_object_set_new(row, "directory", directory_json(shared_text(row, "path")));
 	return row;
 }
 
@@ -73,13 +85,20 @@ static bool describe(const struct cli_node *n, const struct usages *all, const s
 
 /* ---- JSON ---- */
 
-static json_t *members_json(const struct cli_node *n, const struct config_fs *fs)
+static json_t *copied_json(const struct usages *all, const struct config_fs *fs, uint32_t node)
+{
+	const struct wire_usage *got = config_fs_in_sync(fs, node) ? NULL : usages_find(all, fs->id, node);
+
+	return got ? json_integer((json_int_t)got->bytes) : json_null();
+}
+
+static json_t *members_json(const struct cli_node *n, const struct usages *all, const struct config_fs *fs)
 {
 	json_t *a = json_array();
 
 	for (const uint32_t *id = fs->members; id < fs->members + fs->nr_members; id++)
-		json_array_append_new(a, json_pack("{s:s, s:s, s:b}", "node", fs_node_name(n, *id), "state", config_fs_copy_state(n->config, fs, *id),
-						   "leaving", config_fs_is_leaving(n->config, fs, *id)));
+		json_array_append_new(a, json_pack("{s:s, s:s, s:b, s:o}", "node", fs_node_name(n, *id), "state", config_fs_copy_state(n->config, fs, *id),
+						   "leaving", config_fs_is_leaving(n->config, fs, *id), "copied", copied_json(all, fs, *id)));
 	return a;
 }
 
@@ -105,7 +124,7 @@ static json_t *json_row(const struct cli_node *n, const struct usages *all, cons
 
 	json_object_set_new(o, "unserved", json_boolean(describe(n, all, fs, data, serving_of(fs, st), waits)));
 	json_object_update_new(o, json_pack("{s:i, s:i, s:o, s:s?}", "copies", fs->copies, "copies_due", (int)data->due, "members",
-					    members_json(n, fs), "pending", *waits ? waits : NULL));
+					    members_json(n, all, fs), "pending", *waits ? waits : NULL));
 	json_object_set_new(o, "rate", !fs->rate ? json_null() : json_integer(fs->rate == CONFIG_RATE_ANY ? 0 : (json_int_t)fs->rate));
 	fs_spread_add_settings(fs, o);
 	fs_storage_add_settings(fs, o);

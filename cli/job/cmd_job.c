@@ -90,7 +90,10 @@ static void check_arguments(struct argp_state *state, struct args *a)
 		      is == ADD || is == SET, "add and set");
 	refuse_unless(state, a->json, OPTION_JSON, is <= SHOW && !a->file,
 		      "list, and show without --file");
-	refuse_unless(state, a->file, OPTION_FILE, is == SHOW, "show");
+	refuse_unless(state, a->file, OPTION_FILE, is == SHOW || is == SET, "show and set");
+	if (is == SET && a->file && (a->settings.nr || a->settings.command))
+		usage_error(state,
+			    "--file replaces the whole definition: put all changes into the file");
 	refuse_unless(state, a->logs.follows, OPTION_FOLLOW, is == LOGS, "logs");
 	refuse_unless(state, a->has_lines, OPTION_LINES, is == LOGS, "logs");
 	refuse_unless(state, a->logs.copy, OPTION_COPY, is == LOGS || is == PODMAN,
@@ -100,7 +103,7 @@ static void check_arguments(struct argp_state *state, struct args *a)
 	refuse_unless(state, a->wait_s, OPTION_WAIT, is >= ADD, "commands that change jobs");
 	if (is == PODMAN && !a->settings.command)
 		usage_error(state, "podman needs a command after the job's name, such as ps");
-	if (is == SET && !a->settings.nr && !a->settings.command)
+	if (is == SET && !a->file && !a->settings.nr && !a->settings.command)
 		usage_error(state, "set needs an option or a command to change");
 	if (!a->has_lines)
 		a->logs.lines = a->logs.follows ? FOLLOW_LINES : UINT64_MAX;
@@ -245,7 +248,9 @@ static bool add_or_set(struct view *v, const struct args *a, struct unit *inheri
 		job = NULL;
 	}
 	is_good = a->action == ADD ? prepare_new(v, a->words[0], &d) :
-				     job && view_unit(v, job, &d.unit) &&
+				     job &&
+					     (a->file ? job_files_read_replacement(job, &d) :
+							view_unit(v, job, &d.unit)) &&
 					     unit_set(&d.unit, UNIT_NAME, job->name,
 						      &(struct unit_error){ 0 });
 	is_good = is_good && job_settings_apply(&a->settings, &d.unit);
@@ -372,7 +377,7 @@ int cmd_job(int argc, char **argv)
 	/* A node that is renamed changes definitions too. A file may be one that cannot be read
 	 * twice. */
 	for (int i = 1; i == 1 || v.is_outdated; i++) {
-		v.may_retry = i < CHANGE_TRIES && a.action != APPLY;
+		v.may_retry = i < CHANGE_TRIES && a.action != APPLY && !a.file;
 		v.is_outdated = false;
 		change.bytes.len = change.nr_ids = 0;
 		is_good = run(&v, &a, &change);

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "cli/job/options.h"
+#include "cli/lib/job_state.h"
 #include "common/array.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
@@ -167,6 +168,30 @@ bool job_files_read(struct job_files *f, const char *const *words, size_t nr_wor
 		    !find_sibling(f, f->paths[i], JOB_SUFFIXES))
 			is_good &= read_job(f, f->paths[i]);
 	return is_good;
+}
+
+bool job_files_read_replacement(const struct config_job *job, struct declaration *d)
+{
+	struct unit *u = &d->unit;
+	struct unit_error error;
+	char owner[JOB_USER_MAX];
+
+	d->file = "-";
+	d->renews_image = false;
+	if (!read_lines(d->file, u) ||
+	    !unit_check_all(u, print_mistake, (void *)(uintptr_t)d->file))
+		return false;
+	if (strcmp(unit_text(u, UNIT_NAME) ?: job->name, job->name) != 0) {
+		print_error(
+			"cfs job: a job cannot be renamed: keep Name=%s, or declare another job\n",
+			job->name);
+		return false;
+	}
+	/* cfs job show adds this line, which would count as a change and restart the job. */
+	if (job->owner != geteuid() &&
+	    !strcmp(unit_text(u, UNIT_USER) ?: "", job_user_name(job->owner, owner)))
+		unit_set(u, UNIT_USER, "", &error);
+	return true;
 }
 
 void job_files_release(struct job_files *f)

@@ -94,15 +94,18 @@ static json_t *job_json(const struct view *v, const struct config_job *job, stru
 	view_unit(v, job, &u);
 	for (uint32_t i = 0; i < job->nr_copies; i++)
 		json_array_append_new(copies, copy_json(c, job, &u, i, now));
-	return json_pack("{ss ss sI so ss so sb sI sI so so so so so}", "name", job->name, "owner",
-			 job_user_name(job->owner, owner), "uid", (json_int_t)job->owner,
+	return json_pack("{ss ss sI so ss so sb sI sI so so so so so so so}", "name", job->name,
+			 "owner", job_user_name(job->owner, owner), "uid", (json_int_t)job->owner,
 			 "description", text_or_null(unit_text(&u, UNIT_DESCRIPTION)), "state",
 			 job_phase_name(s.phase), "reason", text_or_null(s.why), "down", s.is_down,
 			 "running", (json_int_t)s.nr_running, "count", (json_int_t)job->def->count,
 			 "command", command_json(&u), "disk",
 			 text_or_null(unit_text(&u, UNIT_DISK)), "image",
 			 text_or_null(unit_text(&u, UNIT_IMAGE)), "compose",
-			 text_or_null(unit_text(&u, UNIT_COMPOSE)), "copies", copies);
+			 text_or_null(unit_text(&u, UNIT_COMPOSE)), "calendar",
+			 text_or_null(job->def->calendar), "every_seconds",
+			 job->def->every_s ? json_integer(job->def->every_s) : json_null(),
+			 "copies", copies);
 }
 
 /* ---- the list ---- */

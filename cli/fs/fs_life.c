@@ -20,6 +20,7 @@
 #include "cli/lib/mounted.h"
 #include "cli/lib/removal.h"
 #include "cli/lib/units.h"
+#include "cli/status/disks.h"
 #include "cluster/config/inode32.h"
 #include "cluster/config/junction.h"
 #include "cluster/config/config_stripe.h"
@@ -415,7 +416,8 @@ static bool is_empty(const struct cli_node *n, const struct config_fs *fs, const
 {
 	_cleanup_free_ struct msg_fs_stat_rep *st = fs_ask_stat(n, fs->server, fs->id);
 	char bytes[UNITS_LEN], files[UNITS_LEN], names[FS_LINE_MAX] = "";
-	const bool is_served = st && st->usage.files;
+	/* A server whose disk has failed still knows its figures, but a look at its files would hang. */
+	const bool is_served = st && st->usage.files && !disks_ask_has_failed(n, fs->server, fs->name);
 	const bool has_files = is_served && !(*path ? has_no_names(path) : st->usage.files == 1);
 	const int nr_snapshots = is_served ? fs_data_name_snapshots(n, fs, names) : -EHOSTDOWN;
 

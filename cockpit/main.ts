@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // Lays out the page, and starts it once Cockpit knows the user's privileges.
 
+import { disksCard, tiersCard } from "./cards/disks";
 import { eventsCard } from "./cards/events";
-import { healthCard, trendCards } from "./cards/health";
+import { filesystemsCard } from "./cards/filesystems";
+import { healthCard } from "./cards/health";
 import { jobsCard, servicesCard } from "./cards/jobs";
 import { nodesCard } from "./cards/nodes";
-import { filesystemsCard, quotasCard } from "./cards/storage";
+import { quotasCard } from "./cards/quotas";
+import { computeUsage, storageUsage } from "./cards/usage";
+import { workCard } from "./cards/work";
 import { cluster, watchCluster } from "./data/cluster";
 import { overlays } from "./ui/dialog";
 import { h, mount } from "./ui/dom";
@@ -13,12 +17,19 @@ import { followTheme } from "./ui/theme";
 import { note } from "./ui/widgets";
 
 function cards() {
-	if (!cluster.status.value) return !cluster.status.error && note("Asking the cluster…");
+	const { value: status, error } = cluster.status;
+	if (!status) return !error && note("Asking the cluster…");
 	return [
-		trendCards(),
-		nodesCard(),
+		storageUsage(status),
+		workCard(status),
 		filesystemsCard(),
-		h("div", { class: "columns" }, jobsCard(), cluster.isAdmin && servicesCard(), quotasCard()),
+		disksCard(),
+		tiersCard(),
+		quotasCard(),
+		computeUsage(),
+		nodesCard(),
+		jobsCard(),
+		cluster.isAdmin && servicesCard(),
 		eventsCard(),
 	];
 }

@@ -1,42 +1,41 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
-// The verdict, each problem with its remedy, and the graphs of the whole cluster.
+// The verdict, and each problem with its consequences and its remedy.
 
 import { cluster } from "../data/cluster";
-import type { Sample, Status } from "../data/types";
+import { type Trouble, troublesOf } from "../data/problems";
+import type { Status } from "../data/types";
+import { prose } from "../ui/commands";
 import { h } from "../ui/dom";
-import { bytes, count, percent } from "../ui/format";
-import { graph, period } from "../ui/graph";
+import { duration, time } from "../ui/format";
 import { badge, note, notice, shorten } from "../ui/widgets";
 
 const TONES = { healthy: "good", degraded: "warning", down: "danger" } as const;
 
-/** The first problem of each kind comes first, so that many of one kind hide no other. */
-function problems({ problems }: Status) {
-	const kinds = problems.map(({ kind }) => kind);
-	const firsts = problems.filter(({ kind }, i) => kinds.indexOf(kind) === i);
-	return [...new Set([...firsts, ...problems])].map(({ severity, text, remedy }) =>
-		notice(severity === "down" ? "danger" : "warning", text, remedy),
+function sinceWhen(since: number) {
+	const ago = Date.now() / 1000 - since;
+	return h("small", {}, ` since ${time(since)}`, ago >= 60 && ` (${duration(ago)})`);
+}
+
+function troubleView({ cause, consequences }: Trouble) {
+	const isDown = [cause, ...consequences].some(({ severity }) => severity === "down");
+	const [shown, more] = shorten(`consequences of ${cause.id}`, consequences, 8);
+	const items = shown.map(({ text }) => h("li", {}, prose(text)));
+	return h(
+		"div",
+		{ class: `notice ${isDown ? "danger" : "warning"}`, role: isDown ? "alert" : "status" },
+		h("strong", {}, prose(cause.text)),
+		!!cause.since && sinceWhen(cause.since),
+		items.length > 0 && h("ul", { "aria-label": "Consequences" }, items),
+		more,
+		cause.remedy && h("p", {}, prose(cause.remedy)),
 	);
 }
 
-/** These leave the cluster healthy. */
-function warnings(status: Status) {
-	const filling = status.nodes.filter((node) => node.disk_filling);
-	const risks = status.health === "healthy" ? status.risks : [];
+function troubles(status: Status) {
 	const { value, error } = cluster.jobs;
-	// Those of root are among the problems.
-	const jobs = value?.quorum && !error ? value.jobs.filter(({ down, uid }) => down && uid) : [];
-	return [
-		...filling.map(({ name }) =>
-			notice("warning", `a disk of ${name} is nearly full`, "Delete files, or run cfs disk add."),
-		),
-		...risks.map(({ node, filesystem, remedy }) =>
-			notice("warning", `a failure of ${node} would stop ${filesystem ?? "the cluster"}`, remedy),
-		),
-		...jobs.map(({ owner, name, reason }) =>
-			notice("warning", `the job ${owner}/${name} is down`, reason),
-		),
-	];
+	const all = troublesOf(status, value?.quorum && !error ? value.jobs : []);
+	const [shown, more] = shorten("problems", all, 4);
+	return [shown.map(troubleView), more];
 }
 
 function verdict(status: Status) {
@@ -48,6 +47,34 @@ function verdict(status: Status) {
 	];
 }
 
+/** Cockpit owns the address's fragment, so these are no links. */
+function shortcuts() {
+	const targets = {
+		Disks: "Disks",
+		Quotas: "Quotas",
+		Nodes: "Nodes and processes",
+		Jobs: "Jobs",
+		Events: "Events",
+	};
+	const shortcut = ([text, title]: [string, string]) => {
+		const onclick = () => {
+			const card = document.querySelector<HTMLElement>(`section[aria-label="${title}"]`);
+			card?.focus({ preventScroll: true });
+			card?.scrollIntoView();
+		};
+		return h(
+			"button",
+			{ type: "button", class: "more", "aria-label": `Go to ${text}`, onclick },
+			text,
+		);
+	};
+	return h(
+		"nav",
+		{ class: "tools", "aria-label": "Parts of the page" },
+		Object.entries(targets).map(shortcut),
+	);
+}
+
 export function healthCard() {
 	const { value, error } = cluster.status;
 	const status = error ? undefined : value;
@@ -57,35 +84,17 @@ export function healthCard() {
 	return h(
 		"section",
 		{ "aria-label": "Health" },
-		h("header", {}, h("h1", {}, `Cluster ${value?.cluster ?? ""}`), status && verdict(status)),
+		h(
+			"header",
+			{},
+			h("h1", {}, `Cluster ${value?.cluster ?? ""}`),
+			status && verdict(status),
+			value && shortcuts(),
+		),
 		status &&
 			!cluster.isAdmin &&
-			note("Drains, snapshots, services and other users' jobs need administrative access."),
+			note("Changes to storage and nodes, and other users' jobs, need administrative access."),
 		error && notice("danger", "The cluster does not answer", error, remedy),
-		status && shorten("problems", [...problems(status), ...warnings(status)], 4),
-	);
-}
-
-function trend(title: string, field: keyof Sample["totals"], format: typeof count, unit: string) {
-	const now =
-		cluster.sample.error || cluster.status.error ? null : cluster.sample.value?.totals[field];
-	return h(
-		"div",
-		{ class: "card" },
-		h("header", {}, h("h3", {}, title), note(period(cluster.history))),
-		note(h("b", {}, format(now)), ` ${unit}`),
-		graph(title, cluster.history, ({ totals }) => totals[field], 100),
-	);
-}
-
-export function trendCards() {
-	const totals = cluster.sample.value?.totals;
-	return h(
-		"section",
-		{ class: "trends", "aria-label": "Usage" },
-		trend("CPU", "cpu_percent", percent, `of ${count(totals?.cpus)} CPUs`),
-		trend("Memory", "memory_percent", percent, `of ${bytes(totals?.memory_bytes)}`),
-		trend("Processes", "processes", count, ""),
-		trend("File requests", "requests_per_second", count, "a second"),
+		status && troubles(status),
 	);
 }

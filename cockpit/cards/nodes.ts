@@ -2,11 +2,14 @@
 // A box for each node, with its figures and the processes that run there.
 
 import { cluster, type Moment } from "../data/cluster";
+import { spaceOf } from "../data/space";
 import type { Member, Process, Status } from "../data/types";
 import { act } from "../dialogs/act";
 import { openDrain } from "../dialogs/drain";
+import { openJoin } from "../dialogs/join";
 import { openMove } from "../dialogs/move";
-import { h, redraw, type View } from "../ui/dom";
+import { h, type View } from "../ui/dom";
+import { Filter } from "../ui/filter";
 import { bytes, percent } from "../ui/format";
 import { graph } from "../ui/graph";
 import { badge, button, card, meter, note, shorten } from "../ui/widgets";
@@ -17,9 +20,9 @@ const BUSY_PERCENT = 10;
 /** The programs of CFS and of a Cockpit session, which nobody comes here to move. */
 const INFRASTRUCTURE = /^(cfsd?|cfs-.*|mount\.fuse\.cfs|cockpit-.*|ssh-agent|dbus-daemon)$/;
 
-let words: string[] = [];
+const filter = new Filter("Filter by node, user, pid or command");
 
-const matches = (text: string) => words.every((word) => text.toLowerCase().includes(word));
+const matches = (text: string) => filter.matches(text);
 const isBusy = (p: Process) => (p.cpu_percent ?? 0) >= BUSY_PERCENT;
 
 /** Coarse, so that tiles seldom change places: busy ones, then users', then large ones. */
@@ -63,21 +66,20 @@ function stateOf({ name, state }: Member) {
 
 function figures(name: string, status: Status) {
 	const now = figuresOf(name);
-	const row = (label: string, value: View, title?: string) => [
-		h("dt", { title }, label),
-		h("dd", { title }, value),
-	];
+	const row = (label: string, value: View) => [h("dt", {}, label), h("dd", {}, value)];
 	const cpu = graph("CPU", cluster.history, (moment) => figuresOf(name, moment)?.cpu_percent, 100);
 	const load = typeof now?.load === "number" ? `, load ${now.load.toFixed(2)}` : "";
 	const disks = status.disks.filter(({ node }) => node === name);
+	const { used, size } = spaceOf(disks);
+	const failed = disks
+		.filter(({ error }) => error)
+		.map(({ dir }) => badge("danger", `${dir} failed`));
 	return h(
 		"dl",
 		{},
 		row("CPU", h("div", { class: "meter" }, cpu, percent(now?.cpu_percent) + load)),
 		row("Memory", meter("Memory", now?.memory_used_bytes, now?.memory_bytes)),
-		disks.map(({ dir, size = 0, free = 0, error }) =>
-			row("Disk", error ? badge("danger", "failed") : meter(dir, size - free, size), dir),
-		),
+		row(disks.length > 1 ? "Disks" : "Disk", [meter("Disks", used, size), failed]),
 	);
 }
 
@@ -124,21 +126,16 @@ function nodeBoxes(status: Status) {
 	return [h("div", { class: "nodes" }, boxes), more];
 }
 
-function oninput(event: Event) {
-	words = (event.target as HTMLInputElement).value.toLowerCase().split(" ").filter(Boolean);
-	redraw();
-}
-
 export function nodesCard() {
 	const { status, sample } = cluster;
-	const placeholder = "Filter by node, user, pid or command";
 	return card(
 		"Nodes and processes",
 		{ value: status.value, error: sample.error || status.error },
 		nodeBoxes,
 		[
 			note("Select a process to move it."),
-			h("input", { type: "search", placeholder, "aria-label": placeholder, oninput }),
+			cluster.isAdmin && button("Add a node", "", openJoin),
+			filter.view(),
 		],
 	);
 }

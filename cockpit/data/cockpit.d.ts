@@ -5,6 +5,7 @@ interface CockpitProcess {
 	stream(onData: (data: Uint8Array) => void): void;
 	done(onSuccess: (output: unknown, stderr?: string) => void): void;
 	fail(onFailure: (error: { problem: string | null; message: string }) => void): void;
+	input(data: Uint8Array): void;
 	close(problem: string): void;
 }
 

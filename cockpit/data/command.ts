@@ -12,14 +12,23 @@ export interface Command {
 	stop(): void;
 }
 
-/** With `err` "out", standard error is a part of the text. */
+interface Options {
+	/** With "out", standard error is a part of the text. */
+	err?: "message" | "out";
+	input?: string;
+	signal?: AbortSignal;
+}
+
 export function run(
 	args: string[],
 	onText?: (text: string) => void,
-	err: "message" | "out" = "message",
+	{ err = "message", input, signal }: Options = {},
 ): Command {
 	// Binary, because a log need not be valid UTF-8.
 	const child = cockpit.spawn(["cfs", ...args], { superuser: "try", err, binary: true });
+	const stop = () => child.close("cancelled");
+	if (input !== undefined) child.input(new TextEncoder().encode(input));
+	signal?.addEventListener("abort", stop);
 	const decoder = new TextDecoder();
 	child.stream((data) => {
 		onText?.(decoder.decode(data, { stream: true }));
@@ -33,7 +42,7 @@ export function run(
 			}),
 		);
 	});
-	return { ended, stop: () => child.close("cancelled") };
+	return { ended, stop };
 }
 
 function parse<T>(text: string): T | undefined {
@@ -45,12 +54,24 @@ function parse<T>(text: string): T | undefined {
 }
 
 /** For a command that prints one JSON value, which it may also do when it fails. */
-export async function ask<T>(args: string[]): Promise<Outcome & { value?: T }> {
+export async function ask<T>(
+	args: string[],
+	signal?: AbortSignal,
+): Promise<Outcome & { value?: T }> {
+	if (signal?.aborted) return { ok: false, message: "" };
 	let output = "";
-	const outcome = await run(args, (text) => {
+	const append = (text: string) => {
 		output += text;
-	}).ended;
+	};
+	const outcome = await run(args, append, { signal }).ended;
 	return { ...outcome, value: parse<T>(output) };
+}
+
+/** The same, but throws the command's message if there is no value. */
+export async function need<T>(args: string[], signal?: AbortSignal): Promise<T> {
+	const { value, message } = await ask<T>(args, signal);
+	if (value === undefined) throw new Error(message || `cfs ${args[0]} has given no answer.`);
+	return value;
 }
 
 /** For a command that prints a JSON value on each line. */

@@ -29,9 +29,15 @@ export class Feed<T> {
 		this.wake?.();
 	}
 
-	async poll(intervalMs: number) {
+	/** While `isWanted` is false, the feed runs nothing and has no value. */
+	async poll(intervalMs: number, onValue?: (value: T) => void, isWanted = () => true) {
 		for (;;) {
 			await untilVisible();
+			if (!isWanted()) {
+				if (this.value !== undefined || this.error) this.set(undefined);
+				await sleep(MIN_PAUSE_MS);
+				continue;
+			}
 			const woken = new Promise<void>((resolve) => {
 				this.wake = resolve;
 			});
@@ -39,6 +45,7 @@ export class Feed<T> {
 			const { ok, value, message } = await ask<T>(this.args);
 			if (value === undefined) this.fail(message);
 			else this.set(value, ok ? "" : message);
+			if (value !== undefined) onValue?.(value);
 			await Promise.all([sleep(MIN_PAUSE_MS), Promise.race([woken, sleep(intervalMs)])]);
 		}
 	}

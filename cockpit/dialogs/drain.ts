@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
-// Drains a node after a dry run. The command's own report has every effect and remedy, so the
-// dialog shows that.
+// Drains a node after a dry run. The dialog shows the command's verdict, and its report, which has
+// every effect and remedy.
 
 import { refresh } from "../data/cluster";
-import { run } from "../data/command";
+import { ask, run } from "../data/command";
 import { inTurn } from "../data/turns";
+import type { DrainCheck } from "../data/types";
 import { type Dialog, openDialog, reportIfClosed } from "../ui/dialog";
 import { h, redraw, type View } from "../ui/dom";
 import { note, notice } from "../ui/widgets";
@@ -18,11 +19,13 @@ const SCOPES = [
 interface Attempt {
 	isDry: boolean;
 	output: string;
-	/** What a dry run has written to standard error. */
-	objections?: string;
+	verdict?: string;
 	/** Unknown while the command runs. */
 	ok?: boolean;
 }
+
+/** With --json, the report is on standard error. The dialog shows its verdict apart. */
+const withoutVerdict = (report: string, verdict = "") => report.replace(verdict, "").trim();
 
 class DrainDialog implements Dialog {
 	readonly title: string;
@@ -44,8 +47,8 @@ class DrainDialog implements Dialog {
 		return [
 			note("Filesystems stay in use. The node keeps its vote and its mounts."),
 			h("label", {}, "Move away", h("select", { onchange, disabled: !isDry }, options)),
-			output && h("pre", { class: !isDry && "log", tabindex: 0 }, output),
 			this.verdict(),
+			output && h("pre", { class: !isDry && "log", tabindex: 0 }, output),
 		];
 	}
 
@@ -60,14 +63,13 @@ class DrainDialog implements Dialog {
 	}
 
 	private verdict(): View {
-		const { isDry, ok } = this.attempt;
+		const { isDry, ok, verdict } = this.attempt;
 		if (ok === undefined && isDry) return note("Checking…");
 		if (ok === undefined) return notice("plain", "Draining…", "Stay logged in until it ends.");
 		if (isDry)
 			return notice(
 				ok ? "plain" : "warning",
-				ok ? "A drain would meet no obstacle" : "A drain would meet obstacles",
-				this.attempt.objections,
+				verdict ?? (ok ? `${this.node} can be drained` : "A drain would meet obstacles"),
 				"Nothing has changed yet.",
 			);
 		if (ok) return notice("good", `${this.node} is drained`);
@@ -83,19 +85,27 @@ class DrainDialog implements Dialog {
 
 	private async execute(attempt: Attempt) {
 		if (attempt !== this.attempt) return;
-		const { isDry } = attempt;
-		const options = [this.scope, isDry ? "--dry-run" : ""].filter(Boolean);
+		const args = [this.scope, "--", this.node].filter(Boolean);
+		if (attempt.isDry) {
+			const { ok, value, message } = await ask<DrainCheck>([
+				"drain",
+				"--dry-run",
+				"--json",
+				...args,
+			]);
+			Object.assign(attempt, {
+				ok,
+				verdict: value?.verdict,
+				output: withoutVerdict(message, value?.verdict),
+			});
+			return redraw();
+		}
 		const append = (text: string) => {
 			attempt.output += text;
 			redraw();
 		};
-		const args = ["drain", ...options, "--", this.node];
-		const { ok, message } = await run(args, append, isDry ? "message" : "out").ended;
+		const { ok, message } = await run(["drain", ...args], append, { err: "out" }).ended;
 		attempt.ok = ok;
-		if (isDry) {
-			attempt.objections = message;
-			return redraw();
-		}
 		append(attempt.output ? "" : message);
 		reportIfClosed(this, [this.verdict(), h("pre", { tabindex: 0 }, attempt.output)]);
 		refresh();

@@ -17,7 +17,9 @@ export function openLog(job: string) {
 		log = (log + text).slice(-CHARACTERS_KEPT);
 		redraw();
 	};
-	const command = run(["job", "logs", "--follow", "--lines=200", "--", job], append, "out");
+	const command = run(["job", "logs", "--follow", "--lines=200", "--", job], append, {
+		err: "out",
+	});
 	command.ended.then(({ message }) => append(message));
 	openDialog({
 		title: `Log of ${job}`,

@@ -26,5 +26,25 @@ export function duration(seconds: number) {
 export function time(seconds: number) {
 	const date = new Date(seconds * 1000);
 	const isToday = date.toDateString() === new Date().toDateString();
-	return isToday ? date.toLocaleTimeString() : date.toLocaleString();
+	if (isToday) return date.toLocaleTimeString();
+	return date.toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" });
 }
+
+export const capitalized = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
+
+export const plural = (n: number, noun: string) => `${count(n)} ${noun}${n === 1 ? "" : "s"}`;
+
+function inLargestUnit(n: number, units: [string, number][]) {
+	const [name, size] = units.find(([, size]) => n >= size && n % size === 0) ?? ["", 1];
+	return `${n / size}${name}`;
+}
+
+/** As an argument of cfs, without rounding. */
+export const exactBytes = (n: number) =>
+	inLargestUnit(
+		n,
+		["T", "G", "M", "K"].map((name, i) => [name, 1024 ** (4 - i)]),
+	);
+
+export const exactTime = (seconds: number) =>
+	inLargestUnit(seconds, Object.entries({ d: 86400, h: 3600, min: 60, s: 1 }));

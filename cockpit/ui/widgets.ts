@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // The parts that cards and dialogs share.
 
+import { prose } from "./commands";
 import { h, redraw, type View } from "./dom";
 import { bytes, count, type Figure, UNKNOWN } from "./format";
 
@@ -16,13 +17,22 @@ export function notice(tone: Tone, title: string, ...details: View[]) {
 		"div",
 		{ class: `notice ${tone}`, role },
 		h("strong", {}, title),
-		details.map((detail) => detail && h("p", {}, detail)),
+		details.map(
+			(detail) => detail && h("p", {}, typeof detail === "string" ? prose(detail) : detail),
+		),
 	);
 }
 
 /** Screen readers also get the object, which others see from the button's place. */
 export function button(verb: string, object: string, onclick: () => void) {
-	return h("button", { type: "button", "aria-label": `${verb} ${object}`, onclick }, verb);
+	return h("button", { type: "button", "aria-label": `${verb} ${object}`.trim(), onclick }, verb);
+}
+
+export const buttons = (...all: View[]) => h("div", { class: "buttons" }, all);
+
+export function progress(label: string, done: number, total: number) {
+	const bar = h("progress", { max: total, value: Math.min(done, total), "aria-label": label });
+	return h("div", { class: "meter" }, bar, `${bytes(done)} of ${bytes(total)}`);
 }
 
 export function meter(label: string, used: Figure, size: Figure, format = bytes) {
@@ -43,8 +53,14 @@ export function card<T>(
 	return h(
 		"section",
 		{ class: "card", "aria-label": title, tabindex: -1 },
-		h("header", {}, h("h2", {}, title), error && badge("warning", "out of date"), tools),
-		error ? note(error) : value === undefined && note("Loading…"),
+		h(
+			"header",
+			{},
+			h("h2", {}, title),
+			error && badge("warning", "out of date"),
+			h("div", { class: "tools" }, tools),
+		),
+		error ? note(prose(error)) : value === undefined && note("Loading…"),
 		value !== undefined && h("div", { class: !!error && "stale" }, body(value)),
 	);
 }
@@ -70,8 +86,9 @@ export function table<T>(
 	items: T[],
 	keyOf: (item: T, index: number) => string | number,
 	columns: Record<string, (item: T) => View>,
+	empty = `There are no ${name}.`,
 ) {
-	if (!items.length) return note(`There are no ${name}.`);
+	if (!items.length) return note(prose(empty));
 	const [shown, more] = shorten(name, items, 8);
 	const headings = Object.keys(columns).map((text) => h(text ? "th" : "td", {}, text));
 	const cells = (item: T) =>

@@ -2,6 +2,7 @@
 """Headless Chromium in front of the lab's Cockpit. Elements are named by CSS selectors."""
 import os
 import shutil
+import sys
 import time
 
 from selenium import webdriver
@@ -15,6 +16,9 @@ FLAGS = """--headless --disable-gpu --disable-quic --no-first-run --disable-back
     --hide-scrollbars""".split()
 NOT_YET = (exceptions.StaleElementReferenceException, exceptions.ElementNotInteractableException,
            exceptions.ElementClickInterceptedException)
+DIALOG = "dialog:last-of-type"
+SUBMIT = f"{DIALOG} .primary:not([aria-disabled])"
+OUTCOMES = f"aside .notice, {DIALOG} .notice"
 
 
 def labelled(name):
@@ -91,6 +95,31 @@ class Browser:
         keys = webdriver.Keys
         self.type(selector, keys.CONTROL, "a", keys.NULL, keys.DELETE, text)
 
+    def enter(self, **values):
+        """Fills in the fields of the front dialog. An underscore in a name stands for a dash."""
+        for name, value in values.items():
+            field = f'{DIALOG} [name="{name.replace("_", "-")}"]'
+            if self.find(field).tag_name == "select":
+                self.click(f'{field} option[value="{value}"]')
+            else:
+                self.fill(field, value)
+
+    def submit(self, outcome):
+        self.activate(SUBMIT)
+        self.until(f"the outcome {outcome!r}", lambda: any(outcome in text for text in self.texts(OUTCOMES)))
+
+    def close_dialog(self):
+        before = self.count("dialog")
+        self.press(webdriver.Keys.ESCAPE)
+        self.until("the dialog closes", lambda: self.count("dialog") == before - 1)
+
+    def row(self, card, word):
+        """The text of the card's first row that has the word."""
+        return next((row for row in self.texts(f"{labelled(card)} tbody tr") if word in row), "")
+
+    def sees_row(self, card, word, text):
+        self.until(f"{text!r} beside {word!r} in {card}", lambda: text in self.row(card, word))
+
     def press(self, *keys):
         webdriver.ActionChains(self.driver).send_keys(*keys).perform()
 
@@ -110,7 +139,34 @@ class Browser:
         return [line["message"] for line in self.driver.get_log("browser")
                 if line["level"] == "SEVERE" and "/cfs/" in line["message"]]
 
+    def overflowing(self):
+        return self.js("""return [...document.querySelectorAll('html, .card, .node, .notice, dialog')]
+            .filter(e => e.scrollWidth > e.clientWidth || e.offsetWidth > innerWidth).map(e => e.innerText)""")
+
+    def survey(self, name):
+        """Checks that the page fits a wide, a medium and a narrow screen, and takes pictures in both styles."""
+        for shape, width, height in ("narrow", 375, 3000), ("medium", 1100, 1500), ("wide", 1440, 1500):
+            self.resize(width, height)
+            self.until(f"a {shape} page", lambda: width - 300 < self.js("return innerWidth") <= width)
+            self.until(f"all fits a {shape} page", lambda: not self.overflowing())
+            self.js("scrollTo(0, 0)")
+            for scheme in "dark", "light":
+                self.prefer(scheme)
+                self.picture(f"{name}-{shape}-{scheme}")
+        self.resize(1440, 1000)
+
     def picture(self, name):
         if directory := os.environ.get("CFS_SCREENSHOTS"):
             time.sleep(0.5)  # for Cockpit's animations
             assert self.driver.save_screenshot(f"{directory}/{name}.png"), f"cannot write to {directory}"
+
+
+def play(scenes):
+    """Plays all scenes, or those that the command line names. An error in the page's script fails a scene."""
+    by_name = {scene.__name__: scene for scene in scenes}
+    with Browser() as page:
+        for name in sys.argv[1:] or by_name:
+            print(time.strftime("%T"), name.replace("_", " "))
+            by_name[name](page)
+            errors = page.errors()
+            assert not errors, errors

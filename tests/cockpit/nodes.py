@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Commands on the lab's nodes."""
+import json
 import os
 import subprocess
 
@@ -11,6 +12,14 @@ def lab(*words):
 
 def on(node, *command):
     return lab("exec", node, "--", *command)
+
+
+def cfs(*words):
+    return json.loads(on("node1", "cfs", *words, "--json"))
+
+
+def shell(script, node="node1"):
+    return on(node, "sh", "-ec", script)
 
 
 def as_user(user):

@@ -1,27 +1,20 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """What users do on the page. The command line confirms the effects. Each scene continues the last."""
-import json
 import os
 import sys
-import time
 
 from selenium.webdriver import Keys
 
-from browser import Browser, labelled
-from nodes import as_user, lab, on, start
+from browser import SUBMIT, labelled, play
+from nodes import as_user, cfs, lab, on, start
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.append(f"{HERE}/../lib")
 from bounds import time_bound
 
 MARKUP = "<img src=x>"
-HEALTH, JOBS, FILTER = labelled("Health"), labelled("Jobs"), "[type=search]"
+HEALTH, JOBS, FILTER = labelled("Health"), labelled("Jobs"), labelled("Filter by node, user, pid or command")
 EVENTS = labelled("Events")
-SUBMIT = "dialog .primary:not([aria-disabled])"
-
-
-def cfs(*words):
-    return json.loads(on("node1", "cfs", *words, "--json"))
 
 
 def tile(node, word):
@@ -37,11 +30,6 @@ def tile_named(page, name):
     pids = page.until(f"{name} runs", lambda: [p["pid"] for p in cfs("top")["processes"] if p["name"] == name])
     page.fill(FILTER, f"{pids[0]} {name}")
     return f'.process[title^="{pids[0]} "]'
-
-
-def close_dialog(page):
-    page.press(Keys.ESCAPE)
-    page.until("the dialog closes", lambda: not page.count("dialog"))
 
 
 def hold_moves_until_go():
@@ -61,17 +49,17 @@ def a_user_sees_only_what_cfs_allows(page):
     page.sees(HEALTH, "need administrative access")
     page.sees(labelled("Usage"), "last ")
     page.sees(JOBS, "clock")
-    page.sees(labelled("Filesystems"), "/home")
+    page.sees(labelled("Filesystems"), "/cluster/home")
     page.sees(labelled("Quotas"), "user bob")
     assert "web" not in page.text(JOBS) and "ada" not in page.text(labelled("Quotas"))
-    for name in "Drain node1", "Snapshot home", "Services":
+    for name in "Drain node1", "Snapshots of home", "New filesystem", "Add a disk", "New quota", "Services":
         assert not page.count(labelled(name)), name
     page.fill(FILTER, "of-root")
     page.activate(tile("node1", "of-root"))
     page.sees("dialog", "only root and its owner may move")
     assert not page.count(SUBMIT)
     page.picture("refused")
-    close_dialog(page)
+    page.close_dialog()
 
 
 def an_exceeded_quota_comes_first(page):
@@ -88,7 +76,7 @@ def a_user_moves_a_process_by_keyboard(page):
     graph = page.find(".line").get_attribute("d")
     page.until("the graph grows", lambda: page.find(".line").get_attribute("d") != graph)
     page.press(Keys.ENTER)
-    close_dialog(page)
+    page.close_dialog()
     assert page.has_focus(tile("node1", "of-bob"))
     page.press(Keys.ENTER, "node3")
     page.sees("dialog", "It can move to node3")
@@ -96,10 +84,11 @@ def a_user_moves_a_process_by_keyboard(page):
     page.picture("move")
     page.press(Keys.TAB, Keys.ENTER)
     page.sees("dialog", f"{MARKUP} now runs on node3")
-    page.sees(EVENTS, f"command={MARKUP}")
+    page.sees(EVENTS, f"{MARKUP} (pid ")
+    page.sees(EVENTS, " of bob) moved from node1 to node3.")
     assert not page.count("img") and nodes_of(MARKUP) == ["node3"]
     page.until("it has one tile", lambda: page.count(tile("node3", "of-bob")) == page.count(".process") == 1)
-    close_dialog(page)
+    page.close_dialog()
     assert page.has_focus(tile("node3", "of-bob"))
 
 
@@ -109,7 +98,7 @@ def the_focus_outlives_a_process(page):
     page.sees("dialog", "move to")
     on("node1", "kill", pid)
     page.until("its tile is gone", lambda: not page.count(".process"))
-    close_dialog(page)
+    page.close_dialog()
     assert page.has_focus(labelled("Nodes and processes"))
 
 
@@ -129,7 +118,7 @@ def an_administrator_watches_a_move(page):
     page.click(labelled("Cancel the move"))
     page.sees("dialog [role=alert]", "cancelled")
     page.click(SUBMIT)
-    close_dialog(page)
+    page.close_dialog()
     on("node1", "touch", "/run/go")
     page.sees("aside", "of-root now runs on node2")
     assert nodes_of("of-root") == ["node2"]
@@ -146,7 +135,7 @@ sockets[0].bind('/run/tied.socket'); open('/proc/self/comm', 'w').write('tied');
     page.sees("dialog", "It cannot move")
     assert page.count("dialog .notice > p") <= 3 and page.count("dialog details p")
     page.picture("reasons")
-    close_dialog(page)
+    page.close_dialog()
     on("node1", "kill", pid)
     page.fill(FILTER, "")
 
@@ -162,7 +151,7 @@ def warnings_are_at_the_top(page):
 
 
 def a_snapshot_is_taken(page):
-    page.activate(labelled("Snapshot home"))
+    page.activate(labelled("Snapshots of home"))
     page.sees("dialog table", "monday")
     page.fill("dialog input", f"--help /{MARKUP}\n")
     page.sees("dialog", "Cannot take a snapshot")
@@ -171,7 +160,7 @@ def a_snapshot_is_taken(page):
     page.sees("dialog table", "tuesday")
     snapshots = cfs("snapshot", "list", "home")["filesystems"][0]["snapshots"]
     assert [s["name"] for s in snapshots] == ["monday", "tuesday"]
-    close_dialog(page)
+    page.close_dialog()
 
 
 def a_job_is_stopped_started_and_read(page):
@@ -185,7 +174,7 @@ def a_job_is_stopped_started_and_read(page):
     page.sees("dialog", f"\ufffd{MARKUP}")
     page.sees("dialog", "\nred\n1\n2")
     assert not page.count("img")
-    close_dialog(page)
+    page.close_dialog()
     page.until("the log is not followed", lambda: "job logs" not in on("node1", "ps", "-eo", "args"))
 
 
@@ -198,9 +187,8 @@ def it_fits_a_phone_in_dark_mode(page):
     page.picture("phone")
     page.fill(FILTER, "of-bob")
     page.activate(tile("node3", "of-bob"))
-    assert not page.js("""return [...document.querySelectorAll('html, .card, .node, dialog')]
-        .filter(e => e.scrollWidth > e.clientWidth || e.offsetWidth > 375).map(e => e.innerText)""")
-    close_dialog(page)
+    assert not page.overflowing()
+    page.close_dialog()
     page.fill(FILTER, "")
     page.resize(1440, 1800)
 
@@ -209,11 +197,11 @@ def a_preview_points_out_its_obstacles(page):
     pid = start("node2", "bob", "detached", "time.sleep(900)")
     page.find(tile_named(page, "detached"))
     page.activate(labelled("Drain node2"))
-    page.sees("dialog", "A drain would meet obstacles")
+    page.sees("dialog .notice.warning strong", "node2")
     page.sees("dialog .notice", "do not reboot node2 yet")
     page.sees("dialog .primary.danger", "Drain anyway")
     page.picture("obstacles")
-    close_dialog(page)
+    page.close_dialog()
     on("node2", "kill", pid)
     page.fill(FILTER, "")
 
@@ -223,11 +211,13 @@ def a_node_is_drained_after_a_preview(page):
     page.sees("dialog", "Nothing has changed yet")
     page.sees("dialog pre", MARKUP)
     page.picture("drain")
+    verdict = cfs("drain", "--processes", "--dry-run", "node3")["verdict"]
+    assert page.texts("dialog .notice strong") == [verdict] and page.text("dialog").count(verdict) == 1
     assert cfs("status")["nodes"][2]["use"] == "stores"
     page.click(SUBMIT)
     page.sees("dialog .notice", "node3 is drained")
     assert cfs("status")["nodes"][2]["use"] == "drained" and nodes_of(MARKUP) in (["node1"], ["node2"])
-    close_dialog(page)
+    page.close_dialog()
     page.activate(labelled("Undrain node3"))
     page.find(labelled("Drain node3"))
 
@@ -235,11 +225,18 @@ def a_node_is_drained_after_a_preview(page):
 def a_node_dies_and_returns(page):
     lab("crash", "node3")
     page.sees(HEALTH, "node node3 is not up")
-    page.sees(HEALTH, "cfs node remove node3")
+    page.sees(f"{HEALTH} .notice code", "cfs node remove node3")
+    page.sees(f"{HEALTH} .notice li", "replicas up and in sync")
+    page.sees(f"{HEALTH} .notice small", "since ")
+    page.until("one cause with one remedy", lambda: page.count(f"{HEALTH} .notice") == page.count(f"{HEALTH} .notice p") == 1)
     page.sees(labelled("node3"), "down")
-    page.activate(f"{EVENTS} .more")
+    page.click(f"{EVENTS} [type=checkbox]")
+    page.fill(labelled("Filter events"), "cannot be fetched")
+    page.until("a reason stands alone", lambda: "\nthe node " in page.text(EVENTS))
+    page.fill(labelled("Filter events"), "NODE3 went")
+    page.until("one event is left", lambda: page.count(f"{EVENTS} tbody tr") == 1)
+    page.sees(EVENTS, "The node node3 went down.")
     page.until("the event is red", lambda: "node-down" in page.texts(f"{EVENTS} .danger"))
-    page.until("its reason stands alone", lambda: "\nthe node " in page.text(EVENTS))
     page.picture("degraded")
     lab("start", "node3")
     page.sees(HEALTH, "3 of 3 nodes up")
@@ -273,7 +270,13 @@ def a_large_cluster_makes_a_small_document(page):
     page.driver.refresh()
     page.enter_page()
     page.sees(HEALTH, "99 of 100 nodes up")
+    page.sees(JOBS, "992 more")
     assert page.text(".node h3") == "node77" and page.count("*") < 2000
+    assert "job-0777" in page.text(f"{JOBS} tbody tr") and "degraded" in page.text(f"{JOBS} tbody tr")
+    assert "/mnt/disk2" in page.row("Disks", "node42") and "failed" in page.text(f'{labelled("Disks")} tbody tr')
+    page.sees(f"{HEALTH} .notice", "a problem of an older node")
+    page.fill(labelled("Filter jobs"), "job-0999")
+    page.until("one job is left", lambda: page.count(f"{JOBS} tbody tr") == 1 and page.row("Jobs", "job-0999"))
     page.picture("large")
     for shown in 48, 100:
         page.activate('[aria-label$="more nodes"]')
@@ -307,9 +310,4 @@ SCENES = [
     a_large_cluster_makes_a_small_document,
 ]
 
-with Browser() as browser:
-    for scene in SCENES:
-        print(time.strftime("%T"), scene.__name__.replace("_", " "))
-        scene(browser)
-        errors = browser.errors()
-        assert not errors, errors
+play(SCENES)

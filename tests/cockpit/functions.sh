@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # shellcheck shell=bash
 #
-# For the test of the page in Cockpit, and for its screenshot.
+# For the tests of the page in Cockpit, and for its screenshot.
 # shellcheck source=tests/lib/functions.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/functions.sh"
 
-start_lab_with_cockpit()
+start_lab_with_cockpit() # OPTION-OF-LAB-UP...
 {
 	requires_lab
 	requires_program esbuild
@@ -13,7 +13,7 @@ start_lab_with_cockpit()
 	command -v chromedriver >/dev/null && /usr/bin/python3 -c 'import selenium' ||
 		skip "needs Chromium and Selenium: run install-deps --browser"
 	trap lab_cleanup EXIT
-	lab up 3
+	lab up 3 "$@"
 	CFS_PASSWORD=$("$CFS_SRCDIR/tests/cockpit/serve")
 	export CFS_PASSWORD
 	on node1 "$CFS_SRCDIR/tests/cockpit/populate"

@@ -45,7 +45,10 @@ function spaceTile(status: Status) {
 	const { size, used, free, disks } = space;
 	if (!size) return tile("Space", "", note("No node has listed its disks."));
 	const copies = Math.max(0, ...(cluster.filesystems.value ?? []).map((fs) => fs.members.length));
-	const room = copies > 1 && `, for about ${bytes(free / copies)} of files with ${copies} replicas`;
+	// What is free on a full disk is its reserve.
+	const hasRoom = !status.nodes.some((node) => node.disk_full);
+	const room =
+		hasRoom && copies > 1 && `, for about ${bytes(free / copies)} of files with ${copies} replicas`;
 	const tone = used > 0.9 * size && "danger";
 	return tile(
 		"Space",

@@ -11,12 +11,12 @@ memory = b'x' * ({mib} << 20)
 for _ in range(600):
     end = time.process_time() + {busy_s}
     while time.process_time() < end: pass
-    with open('/cluster/home/bob/log', 'a') as log: log.write('step'); log.flush(); os.fsync(log)
+    with open('/cluster/home/bob/log', 'wb') as log: log.write(os.urandom(4 << 20)); log.flush(); os.fsync(log)
     time.sleep(0.5)
 """
 
 with Browser() as page:
-    page.resize(1440, 1150)
+    page.resize(1440, 1490)
     page.log_in("ada")
     page.become_administrator()
     for node, name, mib, busy_s in [("node1", "analyze", 90, 0.01), ("node2", "simulate", 400, 0.15),

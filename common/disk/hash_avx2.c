@@ -10,3 +10,8 @@ uint64_t hash_avx2(const void *bytes, size_t len)
 {
 	return XXH3_64bits(bytes, len);
 }
+
+uint64_t hash_pieces_avx2(const struct iovec *pieces, size_t nr)
+{
+	return hash_pieces(pieces, nr);
+}

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 #include <utlist.h>
 
+#include "common/cleanup.h"
 #include "common/process/handle.h"
 #include "common/process/heap.h"
 
@@ -30,8 +31,7 @@ struct cached_part {
 	struct object_call *call;
 	int status;
 	uint64_t hash; /* of a whole object */
-	void *block;
-	const uint8_t *bytes; /* in the block */
+	struct object_pieces pieces; /* the bytes, if `status` is 0 */
 	bool is_read; /* up to its end */
 	uint64_t used_ms;
 	struct cached_part *prev, *next;
@@ -43,6 +43,7 @@ struct object_cache {
 	void *ctx;
 	struct cached_part *parts; /* the oldest first */
 	uv_timer_t timer;
+	void *joined; /* the bytes that were borrowed last, if they lie in several pieces */
 };
 
 static uint64_t age_ms(const struct cached_part *p)
@@ -54,7 +55,8 @@ static void drop(struct object_cache *cache, struct cached_part *p)
 {
 	object_call_cancel(&p->call);
 	DL_DELETE(cache->parts, p);
-	free(p->block);
+	for (size_t i = 0; i < p->pieces.nr; i++)
+		free(p->pieces.blocks[i]);
 	free(p);
 }
 
@@ -67,6 +69,7 @@ static void drop_idle(uv_timer_t *timer)
 		if (!p->call && age_ms(p) >= IDLE_MS)
 			drop(cache, p);
 	}
+	free(TAKE_PTR(cache->joined));
 	heap_note_freed();
 	if (!cache->parts)
 		uv_timer_stop(timer);
@@ -108,10 +111,10 @@ static struct cached_part *find(struct object_cache *cache, uint32_t fs,
 		if (!p->call && p->status && age_ms(p) >= ERROR_MS) {
 			drop(cache, p);
 		} else if (p->fs == fs && object_is_same(&p->object, &part->object) &&
-			   (p->bytes || p->object.copy == part->object.copy) &&
+			   (!p->status || p->object.copy == part->object.copy) &&
 			   p->off <= part->object_off &&
 			   part->object_off + part->len <= p->off + p->len) {
-			if (p->bytes)
+			if (!p->status)
 				p->used_ms = uv_now(cache->timer.loop);
 			/* The damage may lie outside of PART. */
 			if (p->status != -EIO || p->len == part->len ||
@@ -129,12 +132,13 @@ static void fetched(void *ctx, int status, struct wire_blob data)
 	if (!status &&
 	    (data.len != p->len || (p->len == p->object.size && p->hash != p->object.hash)))
 		status = -EIO;
-	if (!status) {
-		p->block = object_client_keep_result(p->cache->client, p->object.place, &data);
-		status = p->block ? 0 : -ENOMEM;
+	if (!status && !p->pieces.nr) {
+		void *block = object_client_keep_result(p->cache->client, p->object.place, &data);
+
+		p->pieces =
+			(struct object_pieces){ 1, { { (void *)data.p, data.len } }, { block } };
+		status = block ? 0 : -ENOMEM;
 	}
-	if (!status)
-		p->bytes = data.p;
 	p->status = status;
 	p->used_ms = uv_now(p->cache->timer.loop);
 	p->cache->arrived(p->cache->ctx);
@@ -191,6 +195,7 @@ static int fetch(struct object_cache *cache, uint32_t fs, const struct wire_obje
 				   .len = rq.len };
 	if (rq.len == part->object.size)
 		rq.ret_hash = &p->hash;
+	rq.ret_pieces = &p->pieces;
 	p->status = object_call(cache->client, &rq, fetched, p, &p->call) ?: -EREMOTE;
 	DL_APPEND(cache->parts, p);
 	if (!uv_is_active((uv_handle_t *)&cache->timer))
@@ -198,31 +203,67 @@ static int fetch(struct object_cache *cache, uint32_t fs, const struct wire_obje
 	return p->status;
 }
 
+/* Returns the bytes of PART where they lie, or else copies them into BUF. BUF may be NULL. */
+static const void *locate(const struct cached_part *p, const struct wire_object_part *part,
+			  uint8_t *buf)
+{
+	const struct iovec *piece = p->pieces.bytes;
+	size_t off = part->object_off - p->off;
+
+	while (off >= piece->iov_len && piece + 1 < p->pieces.bytes + p->pieces.nr)
+		off -= piece++->iov_len;
+	if (off + part->len <= piece->iov_len)
+		return (const uint8_t *)piece->iov_base + off;
+	for (size_t done = 0; buf && done < part->len; piece++, off = 0) {
+		const size_t len = MIN(piece->iov_len - off, part->len - done);
+
+		memcpy(buf + done, (const uint8_t *)piece->iov_base + off, len);
+		done += len;
+	}
+	return buf;
+}
+
+static void note_read(struct cached_part *p, const struct wire_object_part *part)
+{
+	p->nr_read += part->len;
+	p->is_read |= p->ino ? part->object_off + part->len == p->off + p->len :
+			       p->nr_read >= p->len / 8 * 7;
+}
+
 int object_cache_borrow(struct object_cache *cache, uint32_t fs,
 			const struct wire_object_part *part, const void **ret_bytes)
 {
 	struct cached_part *p = find(cache, fs, part);
+	const void *bytes;
 
-	if (!p)
-		return fetch(cache, fs, part, UNREAD_BYTES, 0);
-	if (!p->status && ret_bytes) {
-		*ret_bytes = p->bytes + (part->object_off - p->off);
-		p->nr_read += part->len;
-		p->is_read |= p->ino ? part->object_off + part->len == p->off + p->len :
-				       p->nr_read >= p->len / 8 * 7;
+	if (!p || p->status)
+		return p ? p->status : fetch(cache, fs, part, UNREAD_BYTES, 0);
+	bytes = locate(p, part, NULL);
+	if (!bytes) {
+		free(cache->joined);
+		cache->joined = malloc(part->len);
+		bytes = locate(p, part, cache->joined);
 	}
-	return p->status;
+	if (!bytes)
+		return -ENOMEM;
+	note_read(p, part);
+	*ret_bytes = bytes;
+	return 0;
 }
 
 int object_cache_read(struct object_cache *cache, uint32_t fs, const struct wire_object_part *part,
 		      void *buf)
 {
-	const void *bytes = NULL;
-	const int r = object_cache_borrow(cache, fs, part, buf ? &bytes : NULL);
+	struct cached_part *p = find(cache, fs, part);
+	const void *bytes;
 
-	if (bytes)
+	if (!p || p->status || !buf)
+		return p ? p->status : fetch(cache, fs, part, UNREAD_BYTES, 0);
+	bytes = locate(p, part, buf);
+	if (bytes != buf)
 		memcpy(buf, bytes, part->len);
-	return r;
+	note_read(p, part);
+	return 0;
 }
 
 void object_cache_read_ahead(struct object_cache *cache, uint32_t fs,
@@ -252,5 +293,6 @@ void object_cache_free(struct object_cache *cache)
 		return;
 	while (cache->parts)
 		drop(cache, cache->parts);
+	free(cache->joined);
 	uv_close((uv_handle_t *)&cache->timer, handle_free_owner);
 }

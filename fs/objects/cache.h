@@ -21,7 +21,8 @@ void object_cache_free(struct object_cache *cache);
  */
 int object_cache_read(struct object_cache *cache, uint32_t fs, const struct wire_object_part *part,
 		      void *buf);
-/* The same without a copy. The bytes are valid until the next use of the cache, in this turn. */
+/* The same, as a rule without a copy. The bytes are valid until the next use of the cache, in this
+ * turn. */
 int object_cache_borrow(struct object_cache *cache, uint32_t fs,
 			const struct wire_object_part *part, const void **ret_bytes);
 /* Fetches PART if the cache has room for it. */

@@ -60,6 +60,15 @@ const char *object_names_next(struct wire_blob *names);
 int object_parts_next(struct wire_blob *parts, struct wire_object_part *ret_part);
 
 /* What every place can do. */
+enum { OBJECT_PIECES_MAX = 12 };
+
+/* Consecutive bytes of an object. Each piece lies in its own block, which is to be free()d. */
+struct object_pieces {
+	size_t nr;
+	struct iovec bytes[OBJECT_PIECES_MAX];
+	void *blocks[OBJECT_PIECES_MAX];
+};
+
 struct object_request {
 	enum object_verb {
 		OBJECT_PUT, /* stores `data` durably */
@@ -82,6 +91,9 @@ struct object_request {
 	uint8_t slot;
 	bool wants_sizes; /* A tier then lists each name with a space and its size, or -1. */
 	uint64_t *ret_hash; /* may be NULL; gets the hash of the bytes when a PUT or GET succeeds */
+	/* May be NULL. A stripe set may put the bytes of a GET there, and then gives only their
+	 * number. */
+	struct object_pieces *ret_pieces;
 };
 
 /* RESULT is borrowed until the return. An error that is not named above may pass. */

@@ -8,6 +8,7 @@
 
 #include "cluster/config/config_node.h"
 #include "common/cleanup.h"
+#include "common/disk/hash_avx2.h"
 #include "fs/objects/erasure.h"
 
 enum { PENDING = 1 }; /* a result: calls to slots are under way */
@@ -188,11 +189,34 @@ static int assemble_shard(struct stripe_call *sc)
 				  -ENOMEM;
 }
 
+/* Spares a copy of all bytes if nothing has to be decoded. */
+static bool give_pieces(struct stripe_call *sc)
+{
+	struct object_pieces *pieces = sc->rq.ret_pieces;
+
+	static_assert((int)OBJECT_PIECES_MAX >= (int)CODE_K_MAX, "each data shard can be a piece");
+	EACH_SLOT(sc, s) {
+		if (!is_empty(s->wanted) && !s->block)
+			return false;
+	}
+	EACH_SLOT(sc, s) {
+		if (is_empty(s->wanted))
+			continue;
+		pieces->bytes[pieces->nr] = (struct iovec){ (void *)bytes_at(s, s->wanted.off),
+							    s->wanted.end - s->wanted.off };
+		pieces->blocks[pieces->nr++] = TAKE_PTR(s->block);
+	}
+	sc->result.data.len = sc->rq.len;
+	return true;
+}
+
 static int assemble(struct stripe_call *sc)
 {
 	uint8_t *to;
 	int r = 0;
 
+	if (sc->rq.ret_pieces && give_pieces(sc))
+		return 0;
 	EACH_SLOT(sc, s) {
 		if (s->wanted.end - s->wanted.off != sc->rq.len || !s->block)
 			continue;
@@ -459,7 +483,9 @@ static void answered(void *ctx, int status, struct wire_blob result)
 	if (r->status == PENDING)
 		return;
 	if (!r->status && sc->rq.ret_hash && sc->rq.verb == OBJECT_GET)
-		r->hash = object_hash(r->data.p, r->data.len);
+		r->hash = r->data.p ? object_hash(r->data.p, r->data.len) :
+				      hash_pieces_fastest(sc->rq.ret_pieces->bytes,
+							  sc->rq.ret_pieces->nr);
 	*sc->handle = NULL;
 	/* The caller may free the bytes of its request now. */
 	EACH_SLOT(sc, other) {

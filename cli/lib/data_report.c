@@ -143,7 +143,8 @@ const char *data_report_faults(const struct data_account *a, char text[DATA_FAUL
 			 a->coded_faults ? "it cannot all be read" :
 					   "it survives NO further fault");
 	else
-		snprintf(text, DATA_FAULTS_LEN, "it survives %d more fault%s", a->coded_faults,
+		snprintf(text, DATA_FAULTS_LEN, "%s survives %d more fault%s",
+			 a->missing ? "what is left" : "it", a->coded_faults,
 			 a->coded_faults == 1 ? "" : "s");
 	return text;
 }

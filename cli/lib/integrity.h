@@ -16,7 +16,7 @@ enum { INTEGRITY_INODES_MAX = 16, INTEGRITY_DATE_LEN = 32 };
 #define INTEGRITY_FIND_MISSING "cfs fs lost-files NAME lists the files that lack a part"
 #define INTEGRITY_FIND_DAMAGED \
 	"To name the files with damaged parts, read them: " \
-	"find /cluster -type f -size +1M -exec cat {} + >/dev/null"
+	"find /cluster -type f -size +4k -exec cat {} + >/dev/null"
 
 struct scrub_run {
 	uint64_t started_s; /* 0: there is no such scrub */

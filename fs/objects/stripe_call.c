@@ -9,9 +9,11 @@
 #include "cluster/config/config_node.h"
 #include "common/cleanup.h"
 #include "common/disk/hash_avx2.h"
+#include "fs/inode/blocks.h"
 #include "fs/objects/erasure.h"
 
 enum { PENDING = 1 }; /* a result: calls to slots are under way */
+enum { PART_MAX = 256 << 10 };
 
 /* A range of bytes within a shard. */
 struct columns {
@@ -42,6 +44,12 @@ struct stripe_call {
 	uint8_t *shards; /* of a PUT */
 	struct slot_call slots[CODE_WIDTH_MAX];
 	struct transfer_result result;
+	/* After a read has met too much damage, it goes on in parts. */
+	struct {
+		struct wire_writer bytes; /* of the earlier parts */
+		uint32_t step; /* the most bytes in one part; 0: the read is not in parts */
+		struct slot_call *slot; /* that has this part */
+	} parts;
 };
 
 #define EACH_SLOT(sc, s) for (struct slot_call *s = (sc)->slots; s < (sc)->slots + (sc)->width; s++)
@@ -240,7 +248,8 @@ static int assemble(struct stripe_call *sc)
 	return r;
 }
 
-static int advance_read(struct stripe_call *sc)
+/* 0: the slots have answered with enough bytes. */
+static int collect(struct stripe_call *sc)
 {
 	const struct columns c = columns_to_decode(sc);
 	const bool has_sources = is_empty(c) || read_sources(sc, c) == sc->k;
@@ -256,6 +265,96 @@ static int advance_read(struct stripe_call *sc)
 		return PENDING;
 	if (!has_sources && !is_empty(columns_to_decode(sc)))
 		return read_error(sc);
+	return 0;
+}
+
+/* ---- reading in parts: more than M shards may be damaged, if not in the same blocks ---- */
+
+/* A rebuild takes the intact blocks of its own slot too. */
+static void begin_part(struct stripe_call *sc)
+{
+	const bool is_rebuild = sc->rq.verb == OBJECT_REBUILD;
+	const uint32_t done = (uint32_t)sc->parts.bytes.len, off = sc->rq.off + done;
+	const uint32_t first = is_rebuild ? done : off % sc->shard_len;
+	uint32_t end = first - first % BLOCK_SIZE + sc->parts.step;
+
+	EACH_SLOT(sc, s) {
+		sc->ops->cancel(&s->call);
+		free(TAKE_PTR(s->block));
+		s->data.len = 0;
+		s->wanted = s->asked = (struct columns){ 0 };
+		s->status = s->volume ? 0 : -ENOENT;
+	}
+	if (!is_rebuild)
+		end = MIN(MIN(end, sc->shard_len), first + sc->rq.len - done);
+	sc->parts.slot = &sc->slots[is_rebuild ? sc->rq.slot : off / sc->shard_len];
+	sc->parts.slot->wanted = (struct columns){ first, end };
+}
+
+/* Only at the end of the shards does a rebuild get fewer bytes than it wants. */
+static int take_part(struct stripe_call *sc, bool *ret_is_last)
+{
+	struct slot_call *own = sc->parts.slot;
+	const uint32_t wanted = own->wanted.end - own->wanted.off;
+	uint32_t len = UINT32_MAX;
+	_cleanup_free_ uint8_t *to = NULL;
+
+	EACH_SLOT(sc, s) {
+		if (!has_asked(s, own->wanted))
+			continue;
+		if (len != UINT32_MAX && s->data.len != len)
+			return -EIO;
+		len = s->data.len;
+	}
+	*ret_is_last = len < wanted ||
+		       (sc->rq.verb == OBJECT_GET && sc->parts.bytes.len + len == sc->rq.len);
+	if (!len)
+		return sc->parts.bytes.len ? 0 : -EIO;
+	if (own->block)
+		return wire_put_bytes(&sc->parts.bytes, own->data.p, len);
+	to = malloc(len);
+	if (!to)
+		return -ENOMEM;
+	return decode(sc, own, (struct columns){ own->wanted.off, own->wanted.off + len }, to) ?:
+		       wire_put_bytes(&sc->parts.bytes, to, len);
+}
+
+/* The parts shrink where they fail, down to one block, and grow again. */
+static int advance_parts(struct stripe_call *sc)
+{
+	for (;; begin_part(sc)) {
+		bool is_last = false;
+		int r = collect(sc);
+
+		if (r == -EIO && sc->parts.step > BLOCK_SIZE) {
+			sc->parts.step /= 2;
+			continue;
+		}
+		r = r ?: take_part(sc, &is_last);
+		if (r)
+			return r;
+		if (is_last)
+			break;
+		sc->parts.step = MIN(2 * sc->parts.step, PART_MAX);
+	}
+	sc->result.data = wire_blob_of(&sc->parts.bytes);
+	sc->result.block = TAKE_PTR(sc->parts.bytes.buf);
+	return 0;
+}
+
+static int advance_read(struct stripe_call *sc)
+{
+	int r = sc->parts.step ? advance_parts(sc) : collect(sc);
+
+	if (sc->parts.step)
+		return r;
+	if (r == -EIO) {
+		sc->parts.step = PART_MAX;
+		begin_part(sc);
+		return advance_parts(sc);
+	}
+	if (r)
+		return r;
 	return sc->rq.verb == OBJECT_REBUILD ? assemble_shard(sc) : assemble(sc);
 }
 
@@ -456,14 +555,16 @@ void stripe_call_cancel(struct stripe_call **handle)
 	}
 	free(sc->result.block);
 	free(sc->shards);
+	wire_writer_release(&sc->parts.bytes);
 	free(sc);
 }
 
 static void take_answer(struct slot_call *s, int status, struct wire_blob result)
 {
 	const enum object_verb verb = s->all->rq.verb;
-	const bool is_short = verb == OBJECT_GET ? result.len != s->asked.end - s->asked.off :
-						   verb == OBJECT_REBUILD && !result.len;
+	const bool is_short = verb == OBJECT_GET ?
+				      result.len != s->asked.end - s->asked.off :
+				      verb == OBJECT_REBUILD && !result.len && !s->asked.off;
 
 	s->status = status ?: is_short ? -EIO : 0;
 	if (s->status || !result.len)

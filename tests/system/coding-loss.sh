@@ -38,6 +38,16 @@ cfs fs set home spread-after=1s pack=on pack-after=1s code=3+2 code-after=1s >/d
 eventually 180 "all data is coded" is_coded home 13000000
 await_health
 
+step "four of five shards are damaged, each in another block"
+for n in 1 2 3 4; do
+	for file in $(shard_files_on node$n); do
+		on node$n sh -c '[ "$(stat -c %s "$0")" -lt 40000 ] ||
+			dd if=/dev/urandom of="$0" bs=100 seek=$1 count=1 conv=notrunc status=none' "$file" $((n * 60))
+	done
+done
+eventually 60 "a scrub is clean" cfs scrub home >/dev/null
+must_have_been_rebuilt node3 node4 node5
+
 step "a node has lost its shard volumes"
 with_volumes node3 'rm -r "$0"'
 must_have_been_rebuilt node3 node4 node5

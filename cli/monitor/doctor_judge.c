@@ -8,6 +8,7 @@
 #include "cli/lib/json.h"
 #include "cli/lib/units.h"
 #include "cli/monitor/doctor.h"
+#include "cli/status/notifications.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/disk/filling.h"
@@ -60,6 +61,21 @@ static void check_cluster(struct doctor *d)
 				      json_incref(json_object_get(problem, "text")),
 				      remedy_for(problem));
 	}
+}
+
+static void check_notifications(struct doctor *d)
+{
+	json_auto_t *targets = notifications_describe(d->status->config);
+	const json_t *target;
+	size_t i;
+
+	json_array_foreach(targets, i, target)
+		if (field_is(target, "state", "failing"))
+			doctor_report(d, DOCTOR_WARNING, NULL,
+				      json_sprintf("the target %s of notifications has failed %s",
+						   field_text(target, "name"),
+						   field_text(target, "error")),
+				      "Remove the cause, and run cfs notify test.");
 }
 
 static void check_answers(struct doctor *d)
@@ -432,6 +448,7 @@ static const struct {
 	{ "accounts", doctor_check_accounts, true, "the ids of users and groups agree" },
 	{ "jobs", doctor_check_jobs, false, NULL },
 	{ "containers", doctor_check_containers, true, NULL },
+	{ "notifications", check_notifications, false, NULL },
 };
 
 static void report_ok(struct doctor *d, const char *text, bool needs_facts)

@@ -61,9 +61,8 @@ scene_no_quorum()
 
 scene_flapping()
 {
-	local i
 	cfs notify set --after 10s >/dev/null
-	for i in 1 2 3 4 5; do
+	for _ in 1 2 3 4 5; do
 		lab crash node3
 		sleep 4
 		lab start node3

@@ -40,9 +40,10 @@ must_contain "$(got /services/s3cret '*[r["text"] for r in got]')" "cfs notify t
 eventually 10 "heartbeats arrive" has_got /ping-s3cret 'len(got) > 3' True
 touch "$caught/outage"
 must_fail "HTTP status 503" cfs notify test chat
-shown=$(cfs notify list; cfs notify list --json; cfs status; cfs status --json
+shown=$(cfs notify list; cfs notify list --json; cfs status; cfs status --json; cfs doctor || true
 	for node in node1 node2 node3; do lab log $node; on $node ps axww; done)
 must_contain "$shown" "NOTIFICATIONS: the target chat"
+must_contain "$shown" "the target chat of notifications has failed on node"
 [[ $shown != *s3cret* ]] || fail "a secret is shown: $(grep s3cret <<<"$shown")"
 rm "$caught/outage"
 for name in phone push chat alive; do cfs notify remove $name; done

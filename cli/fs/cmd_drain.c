@@ -125,13 +125,13 @@ static int preview(struct drain *d, const struct args *a)
 		return 1;
 	}
 	printf("%s: this is a dry run, so nothing is changed\n", d->node.name);
-	drain_declared_jobs(d, !a->no_wait);
+	drain_declared_jobs(d, true);
 	handle_processes(d);
 	nr_at_risk = drain_assess(d);
 	fails = fails_for_jobs(d, a, nr_at_risk);
 	if (fails)
 		print_error("cfs drain: to accept the loss, add --force\n");
-	drain_judge(d, nr_at_risk, fails);
+	drain_judge(d, fails);
 	fprintf(fails ? stderr : stdout, "%s\n", d->verdict);
 	return fails;
 }

@@ -13,7 +13,7 @@
 
 #define DRAIN_RUNS_COMMAND "it runs this command"
 
-enum { DRAIN_CLAUSE_MAX = 400, DRAIN_VERDICT_MAX = 1024 };
+enum { DRAIN_CLAUSE_MAX = 400, DRAIN_VERDICT_MAX = 2048 };
 
 struct drain {
 	struct cli_node *cli;
@@ -75,6 +75,6 @@ size_t drain_count(const struct drain *d, const char *state);
 bool drain_describe_fewer(const struct config *c, const struct config_node *node, const char *tense,
 			  char ret_text[DRAIN_CLAUSE_MAX]);
 /* Sets the verdict, after drain_assess(). FAILS: the jobs would make the drain fail. */
-void drain_judge(struct drain *d, size_t nr_at_risk, bool fails);
+void drain_judge(struct drain *d, bool fails);
 
 #endif

@@ -115,9 +115,11 @@ void drain_declared_jobs(struct drain *d, bool waits)
 	const uint64_t start_ms = monotonic_ms();
 	uint64_t remind_ms = start_ms + REMIND_MS;
 
-	if (nr)
-		printf("%s: its declared jobs %s it (%zu)\n", d->node.name,
-		       d->is_dry ? "would leave" : "leave", nr);
+	if (nr && waits)
+		printf("%s: its declared jobs (%zu):\n", d->node.name, nr);
+	else if (nr)
+		printf("%s: its declared jobs (%zu) leave it if another node can take them\n",
+		       d->node.name, nr);
 	while (waits && nr) {
 		const struct leaver *pending = NULL;
 

@@ -10,7 +10,7 @@
 #include "migrate/files/kept_locks.h"
 
 #define DETAILS_MAX 4 /* of one kind; --json has all */
-#define NAMES_MAX 3 /* of filesystems in a sentence */
+#define NAMES_MAX 3 /* of filesystems or jobs in a sentence */
 #define LOSES_LOCK \
 	"after the boot another process can TAKE the lock first, and the job then gets I/O ERRORS"
 #define REOPEN_LEVEL 9 /* from here on, all nodes bring relayed listeners back after a reboot */
@@ -329,6 +329,17 @@ static __attribute__((format(printf, 3, 4))) void append(char *text, size_t size
 	va_end(ap);
 }
 
+/* Adds the name with that INDEX to a list of NR names, of which only the first are shown. */
+static void append_name(char text[DRAIN_CLAUSE_MAX], const char *name, size_t index, size_t nr)
+{
+	const char *separator = index + 1 < nr ? ", " : " and ";
+
+	if (index < NAMES_MAX)
+		append(text, DRAIN_CLAUSE_MAX, "%s%s", index ? separator : "", name);
+	else if (index == NAMES_MAX)
+		append(text, DRAIN_CLAUSE_MAX, " and %zu more", nr - NAMES_MAX);
+}
+
 bool drain_describe_fewer(const struct config *c, const struct config_node *node, const char *tense,
 			  char ret_text[DRAIN_CLAUSE_MAX])
 {
@@ -348,13 +359,8 @@ bool drain_describe_fewer(const struct config *c, const struct config_node *node
 	if (!nr && !has_spread)
 		return false;
 	strcpy(ret_text, nr > 1 ? "the filesystems " : nr ? "the filesystem " : "spread data");
-	for (size_t i = 0; i < MIN(nr, NAMES_MAX); i++) {
-		const char *separator = i + 1 < nr ? ", " : " and ";
-
-		append(ret_text, DRAIN_CLAUSE_MAX, "%s%s", i ? separator : "", names[i]);
-	}
-	if (nr > NAMES_MAX)
-		append(ret_text, DRAIN_CLAUSE_MAX, " and %zu more", nr - NAMES_MAX);
+	for (size_t i = 0; i < nr; i++)
+		append_name(ret_text, i < NAMES_MAX ? names[i] : "", i, nr);
 	if (nr && has_spread)
 		append(ret_text, DRAIN_CLAUSE_MAX, ", including spread data,");
 	if (stores == 1)
@@ -394,17 +400,65 @@ static const struct config_node *find_awaited(const struct config *c,
 	return NULL;
 }
 
-void drain_judge(struct drain *d, size_t nr_at_risk, bool fails)
+static bool describe_staying(const struct drain *d, char ret_text[DRAIN_CLAUSE_MAX])
+{
+	const json_t *job;
+	size_t i, nr = 0;
+
+	format_line(ret_text, DRAIN_CLAUSE_MAX, "the job%s ", d->nr_declared_left == 1 ? "" : "s");
+	json_array_foreach(d->declared, i, job)
+		if (field_is(job, "state", "stays"))
+			append_name(ret_text, field_text(job, "name"), nr++, d->nr_declared_left);
+	append(ret_text, DRAIN_CLAUSE_MAX, " would be down while %s is", d->node.name);
+	return nr;
+}
+
+static bool describe_at_risk(const struct drain *d, char ret_text[DRAIN_CLAUSE_MAX])
+{
+	size_t i, nr = 0, nr_named = 0;
+	const json_t *process;
+	char name[64];
+
+	json_array_foreach(d->processes, i, process)
+		nr += json_is_true(json_object_get(process, "at_risk"));
+	format_line(ret_text, DRAIN_CLAUSE_MAX, "the job%s ", nr == 1 ? "" : "s");
+	json_array_foreach(d->processes, i, process) {
+		if (!json_is_true(json_object_get(process, "at_risk")))
+			continue;
+		format_line(name, sizeof(name), "%u (%s)", drain_number(process, "pid"),
+			    field_text(process, "command"));
+		append_name(ret_text, name, nr_named++, nr);
+	}
+	append(ret_text, DRAIN_CLAUSE_MAX, " may not outlive a reboot of %s", d->node.name);
+	return nr;
+}
+
+static const char *drain_prospect(const struct config *c, const struct config_node *node)
+{
+	if (node->use != NODE_DRAINED)
+		return "can be drained";
+	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++)
+		if (config_fs_is_member(fs, node->id))
+			return "is already being drained";
+	return "is already drained";
+}
+
+void drain_judge(struct drain *d, bool fails)
 {
 	const struct config_node *awaited = find_awaited(d->cli->config, &d->node);
-	const size_t nr_jobs = nr_at_risk + d->nr_declared_left;
-	char clauses[4][DRAIN_CLAUSE_MAX];
+	const char *if_harmless =
+		d->node.use == NODE_DRAINED ?
+			"" :
+			", and every filesystem would keep its number of replicas";
+	char clauses[5][DRAIN_CLAUSE_MAX];
 	size_t nr = 0;
 
-	if (nr_jobs)
-		format_line(clauses[nr++], DRAIN_CLAUSE_MAX, "%zu job%s may not outlive its reboot",
-			    nr_jobs, nr_jobs == 1 ? "" : "s");
-	if (d->lacks_list || d->lacks_dependents)
+	nr += describe_staying(d, clauses[nr]);
+	nr += describe_at_risk(d, clauses[nr]);
+	if (d->node.state == NODE_DOWN)
+		format_line(clauses[nr++], DRAIN_CLAUSE_MAX,
+			    "not all jobs could be checked, because %s is down", d->node.name);
+	else if (d->lacks_list || d->lacks_dependents)
 		strcpy(clauses[nr++], "not all jobs could be checked");
 	if (awaited)
 		format_line(clauses[nr++], DRAIN_CLAUSE_MAX,
@@ -414,8 +468,8 @@ void drain_judge(struct drain *d, size_t nr_at_risk, bool fails)
 		format_line(d->verdict, sizeof(d->verdict),
 			    "A drain would be incomplete, so do not reboot %s yet: ", d->node.name);
 	else
-		format_line(d->verdict, sizeof(d->verdict), "%s can be drained, %s", d->node.name,
-			    nr ? "but " : "and every filesystem would keep its number of replicas");
+		format_line(d->verdict, sizeof(d->verdict), "%s %s%s", d->node.name,
+			    drain_prospect(d->cli->config, &d->node), nr ? ", but " : if_harmless);
 	for (size_t i = 0; i < nr; i++)
 		append(d->verdict, sizeof(d->verdict), "%s%s", i ? ", and " : "", clauses[i]);
 	append(d->verdict, sizeof(d->verdict), ".");

@@ -154,9 +154,13 @@ static void add_fs(const char *name, uint8_t copies)
 static const char *verdict(size_t nr_at_risk, bool fails)
 {
 	static struct drain d;
+	json_auto_t *processes = json_pack("[{si ss}]", "pid", 6, "command", "safe");
 
-	d = (struct drain){ .cli = &cli, .node = nodes[0] };
-	drain_judge(&d, nr_at_risk, fails);
+	for (size_t i = 0; i < nr_at_risk; i++)
+		json_array_append_new(processes, json_pack("{si ss sb}", "pid", 7 + (int)i,
+							   "command", "solver", "at_risk", true));
+	d = (struct drain){ .cli = &cli, .node = nodes[0], .processes = processes };
+	drain_judge(&d, fails);
 	return d.verdict;
 }
 
@@ -168,8 +172,39 @@ Test(drain_show, a_spare_node_takes_all_replicas)
 	cr_expect_str_eq(
 		verdict(0, false),
 		"node1 can be drained, and every filesystem would keep its number of replicas.");
-	cr_expect_str_eq(verdict(1, false),
-			 "node1 can be drained, but 1 job may not outlive its reboot.");
+	cr_expect_str_eq(
+		verdict(1, false),
+		"node1 can be drained, but the job 7 (solver) may not outlive a reboot of node1.");
+}
+
+Test(drain_show, a_declared_job_that_stays_is_named)
+{
+	json_auto_t *declared = json_pack("[{ss ss} {ss ss}]", "name", "web", "state", "movable",
+					  "name", "pin", "state", "stays");
+	struct drain d = { .cli = &cli, .declared = declared, .nr_declared_left = 1 };
+
+	add_nodes(4);
+	d.node = nodes[0];
+	drain_judge(&d, false);
+	cr_expect_str_eq(d.verdict,
+			 "node1 can be drained, but the job pin would be down while node1 is.");
+}
+
+Test(drain_show, a_dead_node_is_said_to_be_down)
+{
+	add_nodes(4);
+	nodes[0].state = NODE_DOWN;
+	cr_expect_str_eq(verdict(0, false), "node1 can be drained, but not all jobs could be "
+					    "checked, because node1 is down.");
+}
+
+Test(drain_show, a_drained_node_is_said_to_be_drained)
+{
+	add_nodes(4);
+	nodes[0].use = NODE_DRAINED;
+	cr_expect_str_eq(verdict(0, false), "node1 is already drained.");
+	add_fs("root", 3);
+	cr_expect_str_eq(verdict(0, false), "node1 is already being drained.");
 }
 
 Test(drain_show, data_volumes_are_not_counted_as_filesystems)
@@ -194,8 +229,9 @@ Test(drain_show, jobs_and_replicas_share_one_sentence)
 		add_fs((char[]){ *name, 0 }, 3);
 	cr_expect_str_eq(
 		verdict(2, true),
-		"A drain would be incomplete, so do not reboot node1 yet: 2 jobs may not "
-		"outlive its reboot, and the filesystems a, b, c and 2 more would continue "
+		"A drain would be incomplete, so do not reboot node1 yet: the jobs 7 (solver) "
+		"and 8 (solver) may not outlive a reboot of node1, "
+		"and the filesystems a, b, c and 2 more would continue "
 		"with ONE REPLICA, because only one other node stores files.");
 }
 

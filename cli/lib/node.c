@@ -12,6 +12,11 @@
 #include "common/escape.h"
 #include "common/input.h"
 
+static bool is_shown_in_proc(const char *verb)
+{
+	return !strcmp(verb, "status") || !strcmp(verb, "node") || !strcmp(verb, "fs");
+}
+
 /* Why FILE of the state directory cannot be used. */
 static void explain(const char *verb, const char *dir, const char *file, int err)
 {
@@ -24,8 +29,8 @@ static void explain(const char *verb, const char *dir, const char *file, int err
 		print_error("cfs %s: %s/%s is damaged\n", verb, dir, file);
 		break;
 	case -EACCES:
-		print_error("cfs %s: %s/%s can be read by root only: run the command as root, or "
-			    "use /cluster/proc, see cfs-proc(5)\n", verb, dir, file);
+		print_error("cfs %s: %s/%s can be read by root only: run the command as root%s\n", verb, dir, file,
+			    is_shown_in_proc(verb) ? ". Other users can see the cluster's state in /cluster/proc, see cfs-proc(5)" : "");
 		break;
 	case -EKEYREJECTED:
 		print_error("cfs %s: the key or a certificate in %s/%s is damaged, or they do not belong together\n", verb, dir, file);

@@ -197,6 +197,28 @@ static void take_filesystem(struct snapshot_args *a, char *word)
 	a->is_joined = true;
 }
 
+/* Splits DIR/.snapshots/NAME, if that is what stands for the filesystem. */
+static void take_snapshot_path(struct snapshot_args *a, char *word)
+{
+	static const char dir[] = ".snapshots/";
+	const size_t dir_len = strlen(dir);
+	char *end = word + strlen(word), *name, *start;
+
+	while (end > word && end[-1] == '/')
+		end--;
+	for (name = end; name > word && name[-1] != '/';)
+		name--;
+	if ((size_t)(name - word) < dir_len)
+		return;
+	start = name - dir_len;
+	if (strncmp(start, dir, dir_len) != 0 || (start > word && start[-1] != '/'))
+		return;
+	*end = *start = 0;
+	a->fs = *word ? word : ".";
+	a->names[a->nr_names++] = name;
+	a->is_joined = true;
+}
+
 /*
  * Takes the filesystem off a further NAME. After a filesystem by itself, a snapshot that has the
  * whole NAME comes first. False after a message.
@@ -222,9 +244,21 @@ static bool shorten_name(const struct link *l, const struct snapshot_args *a, co
 	return fs;
 }
 
+/* A new name loses only its own filesystem, since any other word before an @ may be meant. */
+static const char *shorten_new_name(const struct link *l, const char *name)
+{
+	const size_t len = strlen(l->name);
+
+	if (strncmp(name, l->name, len) != 0 || name[len] != '@' ||
+	    !snapshot_name_is_valid(name + len + 1) || snapshot_by_name(&l->table, name))
+		return name;
+	return name + len + 1;
+}
+
 static bool shorten_names(const struct link *l, struct snapshot_args *a)
 {
-	/* The name of a new snapshot is taken as it is. */
+	if (verb_of(a)->run == create && a->nr_names && !a->is_joined)
+		a->names[0] = shorten_new_name(l, a->names[0]);
 	for (size_t i = a->is_joined; verb_of(a)->min_names && i < a->nr_names; i++)
 		if (!shorten_name(l, a, &a->names[i]))
 			return false;
@@ -313,6 +347,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	} else if (key == ARGP_KEY_ARG) {
 		a->names[a->nr_names++] = arg;
 	} else if (key == ARGP_KEY_END) {
+		if (a->fs && !a->nr_names && verb_of(a)->min_names)
+			take_snapshot_path(a, (char *)a->fs);
 		check_words(state, a);
 		check_options(state, a);
 	} else {

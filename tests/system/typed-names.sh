@@ -63,8 +63,16 @@ must_fail "mounted snapshot" cfs fs destroy --force /run/old
 on node1 umount /run/old
 
 step "a snapshot with an @ in its name stays within reach"
-cfs snapshot create home home@wed
+cfs snapshot create home@home@wed
+must_be "the snapshots" "$(snapshots home)" "mon tue wed home@wed"
 cfs snapshot remove home home@wed
+must_be "the snapshots" "$(snapshots home)" "mon tue wed"
+
+step "a new name loses its filesystem, and a path names a snapshot"
+must_be "the answer" "$(cfs snapshot create home home@thu --hold)" "home: took the snapshot thu"
+must_be "the answer" "$(cfs snapshot release /cluster/users/.snapshots/thu)" "home: released the snapshot thu"
+must_fail "name is missing" cfs snapshot remove /cluster/users/.snapshots/thu/ann
+on node1 env -C /cluster/users cfs snapshot remove .snapshots/thu/
 must_be "the snapshots" "$(snapshots home)" "mon tue wed"
 
 step "an ordinary user"
@@ -78,6 +86,11 @@ must_be "the JSON" "$(as_ann snapshot list home@wed --json |
 must_fail "Permission denied" as_ann snapshot list /cluster/users/bob
 must_fail "no filesystem hom" as_ann snapshot list hom
 must_fail "root only" as_ann snapshot remove home@tue
+for command in "snapshot create home" notify; do
+	# shellcheck disable=SC2086  # several words
+	said=$(as_ann $command 2>&1) && fail "an ordinary user can run cfs $command"
+	[[ $said == *"run the command as root" ]] || fail "cfs $command said: $said"
+done
 
 step "the path of a filesystem whose server is dead"
 lab kill node3

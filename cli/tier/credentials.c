@@ -247,6 +247,20 @@ static bool is_heading(const struct text *cells, size_t nr)
 	return has[FIELD_ID] && has[FIELD_SECRET];
 }
 
+/* AWS offers such a file for each new user, under a name much like that of an access key's. */
+static bool is_console_login(struct text input)
+{
+	struct text line, names[COLUMNS_MAX];
+	const size_t nr = take_line(&input, &line) ? split_row(line, ',', names) : 0;
+	bool has_user = false, has_password = false;
+
+	for (size_t i = 0; i < nr; i++) {
+		has_user |= fits(names[i], "username");
+		has_password |= fits(names[i], "password");
+	}
+	return has_user && has_password;
+}
+
 /* False: INPUT is no such table. */
 static bool read_table(struct profiles *all, struct text input, char separator)
 {
@@ -442,9 +456,12 @@ bool credentials_parse(struct tier_access *a, struct text input, const char *pro
 	} else if (!read_table(&all, text, ',') && !read_table(&all, text, ';') &&
 		   !read_table(&all, text, '\t')) {
 		read_settings(&all, text);
-		if (!all.nr)
+		if (!all.nr && !is_console_login(text))
 			read_bare(&all, text);
 	}
+	if (!all.nr && is_console_login(text))
+		return refuse(ret_why, "this is a login for the web console, with no access key: "
+				       "create an access key for the user, and give that file");
 	if (!all.nr)
 		return refuse(ret_why, "there is no access key: give two lines, the access key id "
 				       "and the secret key, or a file that cfs-tier(1) lists");

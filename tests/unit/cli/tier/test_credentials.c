@@ -128,6 +128,12 @@ Test(credentials, a_refusal_names_its_cause)
 	expect_refusal("AKID\n" SECRET "\nmore\n", NULL, "no access key");
 	expect_refusal("[nas]\nenv_auth=true\n", NULL, "no access key");
 	expect_refusal("Access key ID,Secret access key\n", NULL, "no access key");
+	expect_refusal("\xef\xbb\xbfUser name,Password,Console sign-in URL\r\nann," SECRET
+		       ",https://console.example/\r\n",
+		       NULL, "login for the web console");
+	expect_refusal("User name,Password,Access key ID,Secret access key,Console login link\n"
+		       "ann," SECRET ",,,https://console.example/\n",
+		       NULL, "login for the web console");
 	expect_refusal("[default]\naws_access_key_id=AKID\n", NULL, "no secret key");
 	expect_refusal("[a]\naws_secret_access_key=" SECRET, NULL, "no access key id");
 	expect_refusal(AWS "aws_access_key_id=c\n", NULL, "several access keys");

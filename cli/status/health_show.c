@@ -8,10 +8,12 @@
 
 enum { NAMES_SHOWN = 8, REMEDY_LEN = 288 };
 
-static const char *remedy_text(const struct config *c, const struct health_risk *risk,
+/* Of NR risks that share it. */
+static const char *remedy_text(const struct config *c, const struct health_risk *risk, size_t nr,
 			       char buf[REMEDY_LEN])
 {
 	const char *other = node_name_of(c, risk->other);
+	const char *name = risk->fs && nr == 1 ? config_fs_by_id(c, risk->fs)->name : "NAME";
 
 	switch (risk->remedy) {
 	case REMEDY_JOIN:
@@ -48,12 +50,17 @@ static const char *remedy_text(const struct config *c, const struct health_risk 
 		if (config_fs_by_id(c, risk->fs)->is_data)
 			return "Set copies=2 or spread=off for each filesystem that spreads with "
 			       "one replica.";
-		return "Add a second replica: cfs fs set NAME copies=2.";
+		snprintf(buf, REMEDY_LEN, "Add a second replica%s: cfs fs set %s copies=2.",
+			 nr == 1 ? "" : " to each", name);
+		return buf;
 	case REMEDY_WAIT:
 		break;
 	}
-	return risk->fs ? "Wait for the second replica: cfs fs show NAME shows the progress." :
-			  "Wait for more nodes to get a vote; if none does, see the leader's log.";
+	if (!risk->fs)
+		return "Wait for more nodes to get a vote; if none does, see the leader's log.";
+	snprintf(buf, REMEDY_LEN, "Wait for the second replica: cfs fs show %s shows the progress.",
+		 name);
+	return buf;
 }
 
 /* ---- text ---- */
@@ -153,7 +160,7 @@ static void print_risk(const struct config *c, const struct health_risk *risks, 
 		printf(": only %s has a replica that is in sync and can be served",
 		       node_name_of(c, risks->node));
 	}
-	printf(". %s\n", remedy_text(c, risks, buf));
+	printf(". %s\n", remedy_text(c, risks, nr, buf));
 }
 
 static bool find_outage(const struct health_report *r, size_t fs, struct outage *ret_outage)
@@ -243,7 +250,7 @@ json_t *health_risk_remedy(const struct config *c, const struct health_risk *ris
 {
 	char buf[REMEDY_LEN];
 
-	return json_string(remedy_text(c, risk, buf));
+	return json_string(remedy_text(c, risk, 1, buf));
 }
 
 static json_t *pack_risk(const struct config *c, const struct health_risk *risk)

@@ -142,3 +142,16 @@ Test(digest, differs_only_for_nodes_that_drift)
 	cr_expect_neq(digest("mounted", "clientaddr=a,rw"), digest("mounted", "clientaddr=a,ro"));
 	cr_expect_neq(digest("mounted", "rw"), digest("hangs", "rw"));
 }
+
+Test(health_show, the_remedy_of_a_risk_names_the_filesystem)
+{
+	struct config_fs fs = { .id = 2, .name = "home", .copies = 1 };
+	const struct config one = { .fs = &fs, .nr_fs = 1 };
+	json_auto_t *add =
+		health_risk_remedy(&one, &(struct health_risk){ .fs = 2, .remedy = REMEDY_COPIES });
+	json_auto_t *await =
+		health_risk_remedy(&one, &(struct health_risk){ .fs = 2, .remedy = REMEDY_WAIT });
+
+	cr_expect_str_eq(json_string_value(add), "Add a second replica: cfs fs set home copies=2.");
+	cr_expect_not_null(strstr(json_string_value(await), "cfs fs show home "));
+}

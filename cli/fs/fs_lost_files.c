@@ -14,9 +14,15 @@
 #include "common/escape.h"
 #include "fs/inode/inode.h"
 
+struct volume_reader {
+	struct remote_keys keys;
+	bool has_met_unserved;
+};
+
 static const struct fs_view *open_volume(void *ctx, uint32_t id)
 {
-	struct remote_keys *volume = ctx;
+	struct volume_reader *reader = ctx;
+	struct remote_keys *volume = &reader->keys;
 	const struct config *c = volume->node->config;
 	const struct config_fs *known = config_fs_by_id(c, id);
 	VIEW_VALUE(root);
@@ -30,14 +36,15 @@ static const struct fs_view *open_volume(void *ctx, uint32_t id)
 	if (!view_get(&volume->view, KEY_INODE(INODE_ROOT), &root))
 		return &volume->view;
 	print_error("cfs fs: data volume " CONFIG_ALL_VOLUMES "-%" PRIu32
-		    " is not served, so its files are listed too: see cfs status\n",
+		    " is not served, so any file that needs it is listed too: see cfs status\n",
 		    id - CONFIG_VOLUME_BASE);
+	reader->has_met_unserved = true;
 	return NULL;
 }
 
 static int list_tier(void *ctx, uint32_t id, const char *after, struct wire_writer *names)
 {
-	const struct cli_node *n = ((struct remote_keys *)ctx)->node;
+	const struct cli_node *n = ((struct volume_reader *)ctx)->keys.node;
 	const struct config_tier *t = config_tier_by_id(n->config, id);
 
 	return !t || tier_list_objects(n, t, after, names) ? 0 : -EHOSTUNREACH;
@@ -55,10 +62,23 @@ static void print_snapshot(void *ctx, const char *name)
 	print_error("cfs fs: snapshot %s keeps old data that lacks a part\n", name);
 }
 
+/* The search sees only names, and a volume that is being rebuilt may not have all their bytes. */
+static int explain_empty_list(const struct data_account *account)
+{
+	if (account->coded_faults >= 0) {
+		print_error("cfs fs: no file needs a volume that is not served\n");
+		return 0;
+	}
+	print_error("cfs fs: no file was found to lack a part, but too few shard volumes are ready "
+		    "to be sure: repeat the command when more are, see cfs status\n");
+	return 1;
+}
+
 int fs_lost_files(struct cli_node *n, const struct fs_args *a)
 {
 	const struct config_fs *fs = fs_find_own(n, a->words[0]);
-	struct remote_keys keys = { 0 }, volume = { .node = n };
+	struct remote_keys keys = { 0 };
+	struct volume_reader volume = { .keys.node = n };
 	struct lost_files lf = { fs ? fs->id : 0, &keys.view, open_volume,   print_path,
 				 &volume,	  list_tier,  print_snapshot };
 	_cleanup_config_ const struct config *c = NULL;
@@ -82,5 +102,7 @@ int fs_lost_files(struct cli_node *n, const struct fs_args *a)
 			    "the top directory of %s: find .snapshots -type f -exec cat "
 			    "{} + >/dev/null\n",
 			    a->words[0]);
+	else if (!lf.nr_named && volume.has_met_unserved)
+		return explain_empty_list(&data.account);
 	return r < 0 || lf.nr_named || lf.nr_nameless;
 }

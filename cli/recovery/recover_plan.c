@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "backup/lost_files.h"
 #include "cluster/config/config_recover.h"
@@ -90,9 +91,12 @@ static void print_replica(const struct recover_plan *plan, const struct config_f
 
 /* ---- spread files ---- */
 
+enum { PATHS_SHOWN = 20 }; /* of one filesystem, on a terminal */
+
 struct local_volume {
 	const struct recover_plan *plan;
 	struct store_readonly replica;
+	uint64_t nr_paths, max_paths;
 };
 
 static const struct fs_view *open_volume(void *ctx, uint32_t id)
@@ -109,13 +113,16 @@ static const struct fs_view *open_volume(void *ctx, uint32_t id)
 
 static void print_path(void *ctx, const char *path)
 {
-	(void)ctx;
-	printf("    LACKS A PART: %s\n", ESCAPED_PATH(path));
+	struct local_volume *v = ctx;
+
+	if (v->nr_paths++ < v->max_paths)
+		printf("    LACKS A PART: %s\n", ESCAPED_PATH(path));
 }
 
 static void print_lost_files(const struct recover_plan *plan, const struct config_fs *fs)
 {
-	struct local_volume volume = { plan };
+	struct local_volume volume = { plan, .max_paths = isatty(STDOUT_FILENO) ? PATHS_SHOWN :
+										  UINT64_MAX };
 	struct lost_files lf = { fs->id,     NULL,    open_volume,
 				 print_path, &volume, .config = plan->recovered };
 	struct store_readonly replica = { 0 };
@@ -125,6 +132,9 @@ static void print_lost_files(const struct recover_plan *plan, const struct confi
 		lf.view = store_view(replica.store);
 		r = lost_files_find(&lf);
 	}
+	if (volume.nr_paths > volume.max_paths)
+		printf("    ... and %" PRIu64 " more. To see all: cfs recover --dry-run | less\n",
+		       volume.nr_paths - volume.max_paths);
 	if (r < 0 || replica_state_of(replica.store) == REPLICA_DAMAGED)
 		printf("    Afterwards, cfs fs lost-files %s names all files that lack a part.\n",
 		       fs->name);

@@ -50,6 +50,9 @@ step "so does a recovery"
 on node1 umount -R /cluster
 plan=$(on node1 cfs recover --dry-run)
 must_contain "$plan" "LACKS A PART: d/f5000"
+shown=$(on node1 python3 -c 'import pty; pty.spawn(["cfs", "recover", "--dry-run"])')
+must_be "the files on a terminal" "$(grep -c "LACKS A PART" <<<"$shown")" 20
+must_contain "$shown" "and $(($(grep -c "LACKS A PART" <<<"$plan") - 20)) more"
 # The manual's recipe takes the word behind this text for a node's name.
 must_contain "$plan" "absent here; it was in sync on node4 "
 copy_volumes node4

@@ -93,7 +93,7 @@ static void add_row(json_t *rows, const struct config *c, const struct config_fs
 								   json_null(),
 						"config_version", (json_int_t)c->version));
 	else
-		printf("%-20s %5u  %-10s  %-23s  %s\n", escape_name(fs->name, name, sizeof(name)),
+		printf("%-20s %10u  %-10s  %-23s  %s\n", escape_name(fs->name, name, sizeof(name)),
 		       fs->id, replica_state_name(state), replica_date(age->last_change, date),
 		       in_sync ? "yes" : "no");
 }
@@ -110,7 +110,7 @@ static int list(const char *state_dir, bool json)
 	/* Without an identity no replica is known to be in sync. */
 	node_identity_load(state_dir, &id);
 	if (!json)
-		printf("%-20s %5s  %-10s  %-23s  %s\n", "FILESYSTEM", "ID", "REPLICA",
+		printf("%-20s %10s  %-10s  %-23s  %s\n", "FILESYSTEM", "ID", "REPLICA",
 		       "LAST CHANGE", "IN SYNC");
 	for (size_t i = 0; r >= 0 && i < c->nr_fs; i++) {
 		const struct config_fs *fs = &c->fs[i];

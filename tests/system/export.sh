@@ -58,6 +58,7 @@ must_be "the list" "$(run 'cfs export --list --json' | tr -d ' \n' |
 said=$(run 'cfs export --list')
 must_say "$(date -ud "@$changed" '+%F %T UTC')  yes"
 must_say "even if it was synced"
+must_be "the columns of the last field" "$(sed '/^$/,$d; s/\(IN SYNC\|yes\|no\)$//' <<<"$said" | awk '{ print length }' | sort -u | wc -l)" 1
 run "mv $state/fs/2 $state/aside"
 must_fail "no replica of data" on node1 cfs export data
 run "mv $state/aside $state/fs/2"

@@ -18,6 +18,8 @@ enum {
 	ENTRY_BYTES = 128 << 10, /* what an entry counts for at least, which keeps the list short */
 	ERROR_MS = 200,
 	ABANDONED_MS = 2000,
+	PINNED_MS = 5000,
+	RETRY_MS = 20,
 	IDLE_MS = 10000,
 	RECENT_PARTS = 8,
 };
@@ -33,7 +35,9 @@ struct cached_part {
 	uint64_t hash; /* of a whole object */
 	struct object_pieces pieces; /* the bytes, if `status` is 0 */
 	bool is_read; /* up to its end */
-	uint64_t used_ms;
+	bool is_pinned; /* A read waits for it. Without that, many reads would evict each other's
+			   parts for ever. */
+	uint64_t used_ms, arrived_ms;
 	struct cached_part *prev, *next;
 };
 
@@ -43,6 +47,7 @@ struct object_cache {
 	void *ctx;
 	struct cached_part *parts; /* the oldest first */
 	uv_timer_t timer;
+	bool has_refused; /* a read, for lack of room */
 	void *joined; /* the bytes that were borrowed last, if they lie in several pieces */
 };
 
@@ -73,6 +78,17 @@ static void drop_idle(uv_timer_t *timer)
 	heap_note_freed();
 	if (!cache->parts)
 		uv_timer_stop(timer);
+	if (cache->has_refused) {
+		cache->has_refused = false;
+		cache->arrived(cache->ctx);
+	}
+}
+
+/* The read may have been interrupted, so a pin ends after a while. */
+static bool may_evict(const struct cached_part *p)
+{
+	return !p->call &&
+	       (!p->is_pinned || uv_now(p->cache->timer.loop) - p->arrived_ms >= PINNED_MS);
 }
 
 /*
@@ -93,7 +109,8 @@ static bool make_room(struct object_cache *cache, bool is_read, bool for_tier, s
 	if (for_tier && from_tiers >= limit / 2)
 		return false;
 	DL_FOREACH_SAFE(cache->parts, p, next) {
-		if (bytes < limit || p->call || p->is_read != is_read || age_ms(p) < min_age_ms)
+		if (bytes < limit || !may_evict(p) || p->is_read != is_read ||
+		    age_ms(p) < min_age_ms)
 			continue;
 		bytes -= MAX(p->len, ENTRY_BYTES);
 		drop(cache, p);
@@ -140,7 +157,8 @@ static void fetched(void *ctx, int status, struct wire_blob data)
 		status = block ? 0 : -ENOMEM;
 	}
 	p->status = status;
-	p->used_ms = uv_now(p->cache->timer.loop);
+	p->is_pinned &= !status;
+	p->used_ms = p->arrived_ms = uv_now(p->cache->timer.loop);
 	p->cache->arrived(p->cache->ctx);
 }
 
@@ -167,7 +185,7 @@ static bool is_read_in_order(const struct object_cache *cache, uint32_t fs,
 }
 
 static int fetch(struct object_cache *cache, uint32_t fs, const struct wire_object_part *part,
-		 size_t limit, uint64_t min_age_ms)
+		 bool is_ahead)
 {
 	const bool is_tier = part->object.place & PLACE_TIER;
 	const bool is_shared = !is_tier && is_read_in_order(cache, fs, part);
@@ -182,8 +200,14 @@ static int fetch(struct object_cache *cache, uint32_t fs, const struct wire_obje
 	struct cached_part *p;
 
 	make_room(cache, true, false, READ_BYTES, 0);
-	if (!make_room(cache, false, is_tier, limit, min_age_ms))
+	if (!make_room(cache, false, is_tier, is_ahead ? AHEAD_BYTES : UNREAD_BYTES,
+		       is_ahead ? ABANDONED_MS : 0)) {
+		/* Reads make room too, so no arrival may follow. */
+		if (!is_ahead && !cache->has_refused)
+			uv_timer_start(&cache->timer, drop_idle, RETRY_MS, IDLE_MS);
+		cache->has_refused |= !is_ahead;
 		return -EREMOTE;
+	}
 	p = malloc(sizeof(*p));
 	if (!p)
 		return -ENOMEM;
@@ -192,7 +216,8 @@ static int fetch(struct object_cache *cache, uint32_t fs, const struct wire_obje
 				   .object = part->object,
 				   .ino = is_shared ? 0 : part->ino,
 				   .off = rq.off,
-				   .len = rq.len };
+				   .len = rq.len,
+				   .is_pinned = !is_ahead };
 	if (rq.len == part->object.size)
 		rq.ret_hash = &p->hash;
 	rq.ret_pieces = &p->pieces;
@@ -225,6 +250,7 @@ static const void *locate(const struct cached_part *p, const struct wire_object_
 
 static void note_read(struct cached_part *p, const struct wire_object_part *part)
 {
+	p->is_pinned = false;
 	p->nr_read += part->len;
 	p->is_read |= p->ino ? part->object_off + part->len == p->off + p->len :
 			       p->nr_read >= p->len / 8 * 7;
@@ -237,7 +263,7 @@ int object_cache_borrow(struct object_cache *cache, uint32_t fs,
 	const void *bytes;
 
 	if (!p || p->status)
-		return p ? p->status : fetch(cache, fs, part, UNREAD_BYTES, 0);
+		return p ? p->status : fetch(cache, fs, part, false);
 	bytes = locate(p, part, NULL);
 	if (!bytes) {
 		free(cache->joined);
@@ -258,7 +284,7 @@ int object_cache_read(struct object_cache *cache, uint32_t fs, const struct wire
 	const void *bytes;
 
 	if (!p || p->status || !buf)
-		return p ? p->status : fetch(cache, fs, part, UNREAD_BYTES, 0);
+		return p ? p->status : fetch(cache, fs, part, false);
 	bytes = locate(p, part, buf);
 	if (bytes != buf)
 		memcpy(buf, bytes, part->len);
@@ -270,7 +296,7 @@ void object_cache_read_ahead(struct object_cache *cache, uint32_t fs,
 			     const struct wire_object_part *part)
 {
 	if (!find(cache, fs, part))
-		fetch(cache, fs, part, AHEAD_BYTES, ABANDONED_MS);
+		fetch(cache, fs, part, true);
 }
 
 int object_cache_new(uv_loop_t *loop, struct object_client *client, void (*arrived)(void *ctx),

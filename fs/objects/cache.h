@@ -10,7 +10,7 @@
 
 struct object_cache;
 
-/* ARRIVED is called whenever a fetch has ended. */
+/* ARRIVED is called whenever a fetch has ended, or there may be room for one again. */
 int object_cache_new(uv_loop_t *loop, struct object_client *client, void (*arrived)(void *ctx),
 		     void *ctx, struct object_cache **ret_cache);
 /* Before the client goes. NULL is fine. */

@@ -213,6 +213,21 @@ static void tell_class(const struct target *t, const json_t *disk)
 			       "");
 }
 
+/* The node tells the cluster a moment later, and the next command may depend on it. */
+static void await_class(const struct target *t, enum disk_class disk_class)
+{
+	enum { TRIES = 50, PAUSE_MS = 100 };
+	_cleanup_config_ const struct config *c = NULL;
+
+	for (int i = 0; i < TRIES && cli_ask_config(t->cli, ASK_MS, &c, NULL) > 0; i++) {
+		const struct config_node *node = config_node_by_id(c, t->node->id);
+
+		if (!node || config_node_has_class(node, disk_class))
+			return;
+		uv_sleep(PAUSE_MS);
+	}
+}
+
 static int set_class(struct target *t, const struct disk_args *a)
 {
 	json_auto_t *disks = set_dir(t, a->dir) ?
@@ -221,6 +236,8 @@ static int set_class(struct target *t, const struct disk_args *a)
 				     NULL;
 
 	tell_class(t, find(disks, t->dir));
+	if (disks && !field_is(find(disks, t->dir), "state", "unused"))
+		await_class(t, a->disk_class);
 	return !disks;
 }
 

@@ -38,11 +38,10 @@ static void print_group(FILE *out, const struct grammar_row *group)
 
 void help_print_overview(FILE *out)
 {
-	fputs("usage: cfs COMMAND [SUBCOMMAND] [OPTION...] [ARGUMENT...]\n", out);
+	fputs("usage: cfs COMMAND [SUBCOMMAND] [OPTION...] [ARGUMENT...]; add -h for more\n", out);
 	for (const struct grammar_row *row = grammar; row->kind; row++)
 		if (row->kind == ROW_GROUP)
 			print_group(out, row);
-	fputs("More: cfs COMMAND -h, cfs COMMAND SUBCOMMAND -h, cfs(1).\n", out);
 }
 
 /* ---- synopses ---- */

@@ -187,6 +187,8 @@ static bool follow_alert(struct step *s, const char *id, json_t *alert)
 	set_count(alert, "ended", s->survey->now_s);
 	report = json_copy(alert);
 	json_object_set_new(report, "id", json_string(id));
+	set_count(report, "until",
+		  s->survey->now_s - field_count(timer_of(s, id), "absent") / 1000);
 	json_array_append_new(s->news.ended, report);
 	return true;
 }

@@ -14,6 +14,7 @@
 #include "cli/notify/message.h"
 #include "cli/notify/outbox.h"
 #include "cli/notify/target.h"
+#include "cli/status/problems.h"
 #include "common/clock.h"
 #include "common/escape.h"
 
@@ -84,6 +85,24 @@ static void print_table(const json_t *rows)
 			       field_text(row, "error"));
 }
 
+static void print_alerts(const struct config *c)
+{
+	json_auto_t *ledger = notify_document(c, NOTIFY_LEDGER);
+	char time[UNITS_LEN];
+	const json_t *alert;
+	const char *id;
+
+	json_object_foreach(json_object_get(ledger, "alerts"), id, alert) {
+		if (field_count(alert, "ended"))
+			continue;
+		fputs("Reported: ", stdout);
+		problem_print_headline(stdout, alert);
+		printf(". The all-clear follows %s after its end.\n",
+		       units_time(MAX(field_count(alert, "hold"), 2 * (uint64_t)notify_after_s(c)),
+				  time));
+	}
+}
+
 static int list(const struct config *c, const struct args *a)
 {
 	json_auto_t *rows = notifications_describe(c);
@@ -97,6 +116,7 @@ static int list(const struct config *c, const struct args *a)
 	} else if (json_array_size(rows)) {
 		print_table(rows);
 		print_delay(c);
+		print_alerts(c);
 	} else {
 		puts("There are no targets, so nobody is told of problems: see cfs notify add "
 		     "--help");
@@ -235,7 +255,7 @@ static bool await_test(struct cli_node *n, const char *name, const char *message
 
 		if (!outbox_has(ledger, name, message_id))
 			return true;
-		if (field_count(turn, "failures") >= OUTBOX_FIRST_TRIES ||
+		if (field_count(turn, "failures") >= outbox_first_tries(n->config) ||
 		    monotonic_ms() > until_ms) {
 			print_error("cfs notify: the test of %s has failed %s\n", name,
 				    *field_text(turn, "error") ?
@@ -300,6 +320,10 @@ static void check(const struct args *a, const struct argp_state *state)
 		argp_error(
 			state,
 			"give a name, a kind and an address, as in: admin mail root@example.org");
+	else if (is(a, "add") && target_is_kind(a->name) && !target_is_kind(a->target.kind))
+		argp_error(state, "the target's name is missing before its kind");
+	else if (is(a, "add") && target_options_fault(&a->target))
+		argp_error(state, "%s", target_options_fault(&a->target));
 	else if (is(a, "add") && target_name_fault(a->name))
 		argp_error(state, "%s", target_name_fault(a->name));
 	else if (is(a, "remove") && !a->name)
@@ -348,7 +372,7 @@ int cmd_notify(int argc, char **argv)
 		{ "token-file", OPT_TOKEN_FILE, "FILE", 0,
 		  "Has the service's access token; - is standard input",
 		  .text = &a.target.token_file },
-		{ "from", OPT_FROM, "SENDER", 0, "The sender of mail [root]",
+		{ "from", OPT_FROM, "SENDER", 0, "The sender of mail [as the mail program chooses]",
 		  .text = &a.target.from },
 		{ "every", OPT_EVERY, "TIME", 0, "The interval of a heartbeat [1m]" },
 		{ "after", OPT_AFTER, "TIME", 0,

@@ -17,7 +17,7 @@
 
 enum { TIMEOUT_MS = 20000, CONNECT_MS = 8000 };
 
-#define FAIL(error, ...) (format_line(error, DELIVER_ERROR_MAX, __VA_ARGS__), false)
+#define FAIL(error, ...) (format_line(error, DELIVER_ERROR_MAX, __VA_ARGS__), DELIVER_FAILED)
 
 /* ---- mail ---- */
 
@@ -78,7 +78,7 @@ static int run_mailer(const char *path, const char *from, int input, int output,
 	return m->pid < 0 ? m->pid : 0;
 }
 
-static bool send_mail(const json_t *target, const json_t *message, char *ret_error)
+static enum deliver_result send_mail(const json_t *target, const json_t *message, char *ret_error)
 {
 	_cleanup_close_ int input = memfd_create("mail", MFD_CLOEXEC);
 	_cleanup_close_ int output = memfd_create("errors", MFD_CLOEXEC);
@@ -88,10 +88,12 @@ static bool send_mail(const json_t *target, const json_t *message, char *ret_err
 	struct mailer m = { 0 };
 	int r = input < 0 || output < 0 ? -ENOMEM : 0;
 
-	if (!path)
-		return FAIL(ret_error,
+	if (!path) {
+		format_line(ret_error, DELIVER_ERROR_MAX,
 			    "there is no sendmail; install a mail program such as Postfix or "
 			    "msmtp-mta");
+		return DELIVER_NO_PROGRAM;
+	}
 	r = r ?: file_write_all(input, json_string_value(mail), json_string_length(mail), 0);
 	r = r ?: run_mailer(path, field_text(target, "from"), input, output, &m);
 	if (r < 0)
@@ -99,7 +101,7 @@ static bool send_mail(const json_t *target, const json_t *message, char *ret_err
 	if (m.signo)
 		return FAIL(ret_error, "%s did not finish; check its configuration", path);
 	if (!m.status)
-		return true;
+		return DELIVERED;
 	if (pread(output, said, sizeof(said) - 1, 0) > 0)
 		said[strcspn(said, "\n")] = '\0';
 	return FAIL(ret_error, "%s has failed with status %d%s%s", path, m.status,
@@ -122,6 +124,7 @@ static CURLcode perform(CURL *e, const json_t *request, const struct curl_slist 
 
 	if (curl_easy_setopt(e, CURLOPT_URL, field_text(request, "url")) ||
 	    curl_easy_setopt(e, CURLOPT_USERAGENT, "cfs/" PACKAGE_VERSION) ||
+	    curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L) ||
 	    curl_easy_setopt(e, CURLOPT_HTTPHEADER, headers) ||
 	    curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, discard) ||
 	    curl_easy_setopt(e, CURLOPT_TIMEOUT_MS, (long)TIMEOUT_MS) ||
@@ -139,7 +142,8 @@ static const char *remedy_for(long status)
 }
 
 /* Neither libcurl's detailed error nor the answer is shown, because both can quote the URL. */
-static bool send_request(const json_t *target, const json_t *message, char *ret_error)
+static enum deliver_result send_request(const json_t *target, const json_t *message,
+					char *ret_error)
 {
 	json_auto_t *request = form_request(target, message);
 	struct curl_slist *headers = curl_slist_append(NULL, "Expect:");
@@ -161,10 +165,11 @@ static bool send_request(const json_t *target, const json_t *message, char *ret_
 	if (status < 200 || status > 299)
 		return FAIL(ret_error, "the service answers with HTTP status %ld%s", status,
 			    remedy_for(status));
-	return true;
+	return DELIVERED;
 }
 
-bool deliver(const json_t *target, const json_t *message, char ret_error[DELIVER_ERROR_MAX])
+enum deliver_result deliver(const json_t *target, const json_t *message,
+			    char ret_error[DELIVER_ERROR_MAX])
 {
 	return (field_is(target, "kind", "mail") ? send_mail : send_request)(target, message,
 									     ret_error);

@@ -53,11 +53,12 @@ json_t *form_mail(const json_t *target, const json_t *message)
 	struct tm tm;
 
 	strftime(date, sizeof(date), "%a, %d %b %Y %H:%M:%S +0000", gmtime_r(&when, &tm));
-	return json_sprintf("From: CFS <%s>\nTo: %s\nSubject: %s\nDate: %s\n"
+	return json_sprintf("%s%s%sTo: %s\nSubject: %s\nDate: %s\n"
 			    "Message-ID: <%s@cfs.invalid>\nAuto-Submitted: auto-generated\n"
 			    "MIME-Version: 1.0\nContent-Type: text/plain; charset=UTF-8\n"
 			    "Content-Transfer-Encoding: 8bit\n\n%s",
-			    *from ? from : "root", field_text(target, "address"),
+			    *from ? "From: " : "", from, *from ? "\n" : "",
+			    field_text(target, "address"),
 			    encode_header(field_text(message, "title"), "\n ", subject), date,
 			    field_text(message, "id"), field_text(message, "text"));
 }

@@ -7,11 +7,12 @@
 #include <string.h>
 #include <uv.h>
 
+#include "cli/lib/integrity.h"
 #include "cli/status/problems.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 
-enum { CONSEQUENCES_SHOWN = 6, IDS_MAX = 16, LINE_MAX_BYTES = 900 };
+enum { CONSEQUENCES_SHOWN = 10, IDS_MAX = 16, LINE_MAX_BYTES = 900 };
 
 #define CUT_NOTE "More follows in cfs status --check.\n"
 
@@ -86,6 +87,17 @@ json_t *message_of_problems(const char *cluster, const json_t *groups, uint64_t 
 	return pack(cluster, field_text(worst, "severity"), worst, groups, text, now_s);
 }
 
+static void print_end(FILE *out, const json_t *alert)
+{
+	char since[INTEGRITY_DATE_LEN], until[INTEGRITY_DATE_LEN];
+
+	fprintf(out, "This is over: %s\n  It lasted from %s to %s.\n", field_text(alert, "text"),
+		integrity_date(field_count(alert, "since"), since),
+		integrity_date(field_count(alert, "until"), until));
+	if (*field_text(alert, "outcome"))
+		fprintf(out, "  %s\n", field_text(alert, "outcome"));
+}
+
 json_t *message_of_ends(const char *cluster, const json_t *alerts, size_t nr_left, uint64_t now_s)
 {
 	_cleanup_free_ char *text = NULL;
@@ -95,9 +107,7 @@ json_t *message_of_ends(const char *cluster, const json_t *alerts, size_t nr_lef
 
 	if (out) {
 		json_array_foreach(alerts, i, alert) {
-			fputs("This is over: ", out);
-			problem_print_headline(out, alert);
-			fputc('\n', out);
+			print_end(out, alert);
 		}
 		if (nr_left)
 			fputs("Other problems remain: see cfs status.\n", out);

@@ -6,12 +6,14 @@
  */
 #include <curl/curl.h>
 #include <errno.h>
+#include <pthread.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/param.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <time.h>
+#include <utlist.h>
 
 #include "cli/lib/args.h"
 #include "cli/lib/ask.h"
@@ -19,6 +21,7 @@
 #include "cli/notify/documents.h"
 #include "cli/notify/message.h"
 #include "cli/notify/outbox.h"
+#include "cli/notify/subjects.h"
 #include "cli/notify/survey.h"
 #include "cli/status/problems.h"
 #include "common/cleanup.h"
@@ -32,6 +35,7 @@
 
 enum {
 	TICK_MS = 500,
+	ATTEMPT_TICK_MS = 100,
 	SURVEYS_PER_DELAY = 6,
 	SURVEY_MIN_S = 1,
 	SURVEY_MAX_S = 10,
@@ -44,11 +48,23 @@ struct watch {
 	uint64_t surveyed_ms;
 };
 
+struct attempt {
+	struct attempt *next;
+	pthread_t thread;
+	char name[CONFIG_NAME_MAX]; /* of the target */
+	json_t *target, *message;
+	bool is_own; /* The message is from this node's own ledger. */
+	/* The thread writes these. */
+	enum deliver_result result;
+	char error[DELIVER_ERROR_MAX];
+};
+
 struct notifier {
 	struct cli_node node;
 	bool has_quorum, is_leader;
 	struct watch cluster, own;
 	json_t *own_ledger;
+	struct attempt *attempts; /* at most one for each target */
 	json_t *delivered; /* by target: the id of the last message, which a ledger may still have
 			    */
 	json_t *heartbeats; /* by target: when the last one was sent, in ms */
@@ -104,7 +120,10 @@ static bool take_survey(const struct notifier *n, struct watch *w, struct survey
 	survey->now_s = (uint64_t)time(NULL);
 	survey->elapsed_ms = now_ms - w->surveyed_ms;
 	w->surveyed_ms = now_ms;
+	subjects_follow_renames(c, alerts);
 	news = alerts_step(alerts, w->timers, survey, notify_after_s(c));
+	subjects_remember(c, alerts);
+	subjects_explain_ends(c, news.ended);
 	if (json_array_size(news.ended))
 		outbox_add(ledger, targets, NULL,
 			   message_of_ends(c->name, news.ended, json_array_size(survey->groups),
@@ -186,84 +205,140 @@ static void refresh(struct notifier *n)
 		json_object_clear(n->cluster.timers);
 }
 
-/* ---- sending ---- */
+/* ---- sending: a thread makes each attempt, so that a target that hangs delays nothing else ----
+ */
+
+static void *run_attempt(void *ctx)
+{
+	struct attempt *a = ctx;
+
+	a->result = deliver(a->target, a->message, a->error);
+	return NULL;
+}
+
+static struct attempt *find_attempt(const struct notifier *n, const char *name)
+{
+	struct attempt *a;
+
+	LL_FOREACH(n->attempts, a)
+		if (!strcmp(a->name, name))
+			return a;
+	return NULL;
+}
+
+/* MESSAGE is NULL for a heartbeat. The thread gets copies, since JSON values are not locked. */
+static void start_attempt(struct notifier *n, const char *name, const json_t *target,
+			  const json_t *message, bool is_own)
+{
+	json_auto_t *sent = message ? message_to_send(message, n->node.id.name) : NULL;
+	struct attempt *a = malloc(sizeof(*a));
+
+	if (!a)
+		exit(1);
+	*a = (struct attempt){ .target = json_deep_copy(target),
+			       .message = json_deep_copy(sent),
+			       .is_own = is_own };
+	snprintf(a->name, sizeof(a->name), "%s", name);
+	if (pthread_create(&a->thread, NULL, run_attempt, a))
+		exit(1);
+	LL_PREPEND(n->attempts, a);
+}
 
 struct outcome {
 	const struct notifier *notifier;
-	const char *target, *message_id;
-	bool is_own, is_delivered;
-	char error[DELIVER_ERROR_MAX + CONFIG_NAME_MAX + 8];
+	const struct attempt *attempt;
 };
 
+/* Returns 1 for a heartbeat with nothing new, which must not cost a configuration. */
 static int record_outcome(json_t *ledger, void *ctx)
 {
 	const struct outcome *o = ctx;
-	const struct sender sender = sender_for(o->notifier, o->is_own);
+	const struct attempt *a = o->attempt;
+	const struct sender sender = sender_for(o->notifier, a->is_own);
+	const bool was_failing = json_object_get(outbox_turn(ledger, a->name), "error");
+	json_auto_t *error = json_sprintf("on %s: %s", o->notifier->node.id.name, a->error);
 
-	if (o->is_delivered)
-		outbox_succeeded(ledger, o->target, o->message_id);
-	else
-		outbox_failed(ledger, o->target, &sender, o->error);
+	if (!a->message && was_failing == (a->result != DELIVERED))
+		return 1;
+	if (a->result == DELIVERED) {
+		outbox_succeeded(ledger, a->name, a->message ? field_text(a->message, "id") : NULL);
+		return 0;
+	}
+	if (!was_failing)
+		log_warn("notify", "cannot send to %s: %s", a->name, a->error);
+	/* The error of a node that has a mail program is the one that helps. */
+	outbox_failed(ledger, a->name, &sender,
+		      was_failing && a->result == DELIVER_NO_PROGRAM ? NULL :
+								       json_string_value(error));
 	return 0;
 }
 
-/* MESSAGE is NULL for a heartbeat. Logs a failure only if the target has not failed before. */
-static void send_one(struct notifier *n, const json_t *target, const json_t *message,
-		     const json_t *turn, struct outcome *o)
+static void finish_attempt(struct notifier *n, const struct attempt *a)
 {
-	json_auto_t *sent = message ? message_to_send(message, n->node.id.name) : NULL;
-	char error[DELIVER_ERROR_MAX];
+	struct outcome o = { n, a };
 
-	o->is_delivered = deliver(target, sent, error);
-	if (!o->is_delivered) {
-		snprintf(o->error, sizeof(o->error), "on %s: %s", n->node.id.name, error);
-		if (!json_object_get(turn, "error"))
-			log_warn("notify", "cannot send to %s: %s", o->target, error);
-	} else if (message) {
-		json_object_set(n->delivered, o->target, json_object_get(message, "id"));
-		log_info("notify", "sent to %s: %s", o->target, field_text(message, "title"));
+	if (a->result == DELIVERED && a->message) {
+		json_object_set(n->delivered, a->name, json_object_get(a->message, "id"));
+		log_info("notify", "sent to %s: %s", a->name, field_text(a->message, "title"));
+	}
+	if (a->is_own) {
+		record_outcome(n->own_ledger, &o);
+		save_own_ledger(n);
+	} else if (n->has_quorum) {
+		document_update(&n->node, NOTIFY_LEDGER, record_outcome, &o);
 	}
 }
 
-/* Returns whether the target has taken a message. */
+/* Returns whether any has ended. */
+static bool finish_attempts(struct notifier *n)
+{
+	bool has_ended = false;
+
+	for (struct attempt **link = &n->attempts, *a; (a = *link);) {
+		if (pthread_tryjoin_np(a->thread, NULL)) {
+			link = &a->next;
+			continue;
+		}
+		*link = a->next;
+		finish_attempt(n, a);
+		json_decref(a->target);
+		json_decref(a->message);
+		free(a);
+		has_ended = true;
+	}
+	return has_ended;
+}
+
+/* Returns whether it has begun an attempt. */
 static bool send_next(struct notifier *n, const char *name, const json_t *target, bool is_own)
 {
 	json_auto_t *ledger = is_own ? json_incref(n->own_ledger) :
 				       notify_document(n->node.config, NOTIFY_LEDGER);
 	json_auto_t *message = json_incref(outbox_next(ledger, name));
-	struct outcome o = { n, name, field_text(message, "id"), is_own };
+	const bool was_delivered = message &&
+				   field_is(n->delivered, name, field_text(message, "id"));
 	const struct sender sender = sender_for(n, is_own);
 
 	if (!outbox_is_due(ledger, name, &sender))
 		return false;
-	outbox_claim(ledger, name, &sender);
-	if (!is_own && document_store(&n->node, NOTIFY_LEDGER, ledger) < 0)
-		return false;
-	if (field_is(n->delivered, name, o.message_id))
-		o.is_delivered = true;
+	if (was_delivered)
+		outbox_succeeded(ledger, name, field_text(message, "id"));
 	else
-		send_one(n, target, message, outbox_turn(ledger, name), &o);
-	if (!is_own)
-		return document_update(&n->node, NOTIFY_LEDGER, record_outcome, &o) == 0 &&
-		       o.is_delivered;
-	record_outcome(ledger, &o);
-	save_own_ledger(n);
-	return o.is_delivered;
+		outbox_claim(ledger, name, &sender);
+	if ((!is_own && document_store(&n->node, NOTIFY_LEDGER, ledger) < 0) || was_delivered)
+		return false;
+	start_attempt(n, name, target, message, is_own);
+	return true;
 }
 
 static void send_heartbeat(struct notifier *n, const char *name, const json_t *target)
 {
-	json_auto_t *ledger = NULL;
-	struct outcome o = { n, name };
 	const uint64_t now_ms = monotonic_ms(), last_ms = field_count(n->heartbeats, name);
 
 	if (last_ms && now_ms - last_ms < field_count(target, "every") * 1000)
 		return;
 	json_object_set_new(n->heartbeats, name, json_integer((json_int_t)now_ms));
-	ledger = notify_document(n->node.config, NOTIFY_LEDGER);
-	send_one(n, target, NULL, outbox_turn(ledger, name), &o);
-	if (o.is_delivered == (json_object_get(outbox_turn(ledger, name), "error") != NULL))
-		document_update(&n->node, NOTIFY_LEDGER, record_outcome, &o);
+	start_attempt(n, name, target, NULL, false);
 }
 
 static void send_all(struct notifier *n)
@@ -273,11 +348,9 @@ static void send_all(struct notifier *n)
 	const char *name;
 
 	json_object_foreach(targets, name, target) {
-		for (int i = 0; i < OUTBOX_MAX && send_next(n, name, target, true);)
-			i++;
-		for (int i = 0;
-		     n->has_quorum && i < OUTBOX_MAX && send_next(n, name, target, false);)
-			i++;
+		if (find_attempt(n, name) || send_next(n, name, target, true) ||
+		    (n->has_quorum && send_next(n, name, target, false)))
+			continue;
 		if (n->is_leader && field_is(target, "kind", "heartbeat"))
 			send_heartbeat(n, name, target);
 	}
@@ -318,9 +391,9 @@ static _Noreturn void run(struct notifier *n)
 				       MAX(survey_pause_s(n) * UINT64_C(1000),
 					   (cpu_ms() - began_cpu_ms) * PAUSE_PER_CPU_MS);
 		}
-		if (is_due || has_changed)
+		if (finish_attempts(n) || is_due || has_changed)
 			send_all(n);
-		uv_sleep(TICK_MS);
+		uv_sleep(n->attempts ? ATTEMPT_TICK_MS : TICK_MS);
 	}
 }
 

@@ -9,6 +9,8 @@
 
 /* So long after its time the leader takes a turn that another node has not used. */
 enum { OVERDUE_S = 120 };
+/* The pause doubles after so many failures. */
+enum { TRIES_PER_PAUSE = 3 };
 
 static json_t *recipients_of(const json_t *message)
 {
@@ -149,14 +151,26 @@ static uint32_t next_sender(const struct sender *s)
 	return first ?: s->node;
 }
 
+uint64_t outbox_first_tries(const struct config *c)
+{
+	uint64_t nr = 0;
+
+	for (size_t i = 0; c && i < c->nr_nodes; i++)
+		nr += can_send(c, c->nodes[i].id);
+	return MAX(nr, TRIES_PER_PAUSE);
+}
+
 void outbox_failed(json_t *ledger, const char *target, const struct sender *s, const char *error)
 {
 	const uint64_t failures = field_count(outbox_turn(ledger, target), "failures") + 1;
-	const uint64_t laps = MIN(failures / OUTBOX_FIRST_TRIES, 10);
+	const uint64_t first = outbox_first_tries(s->config);
+	const uint64_t laps = failures < first ? 0 :
+						 MIN(1 + (failures - first) / TRIES_PER_PAUSE, 10);
 	const uint64_t pause_s =
 		laps ? MIN((uint64_t)s->retry_s << (laps - 1), OUTBOX_RETRY_MAX_S) : 0;
 	json_t *turn = set_turn(ledger, target, next_sender(s), s->now_s + pause_s);
 
 	json_object_set_new(turn, "failures", json_integer((json_int_t)failures));
-	json_object_set_new(turn, "error", json_string(error));
+	if (error)
+		json_object_set_new(turn, "error", json_string(error));
 }

@@ -9,7 +9,7 @@
 #include "cli/lib/json.h"
 #include "cluster/config/config.h"
 
-enum { OUTBOX_MAX = 32, OUTBOX_RETRY_MAX_S = 300, OUTBOX_FIRST_TRIES = 3 };
+enum { OUTBOX_MAX = 32, OUTBOX_RETRY_MAX_S = 300 };
 
 /* Who sends. */
 struct sender {
@@ -37,7 +37,12 @@ bool outbox_is_due(const json_t *ledger, const char *target, const struct sender
 void outbox_claim(json_t *ledger, const char *target, const struct sender *s);
 /* MESSAGE_ID is NULL for a heartbeat. */
 void outbox_succeeded(json_t *ledger, const char *target, const char *message_id);
-/* Passes the turn to the next node, since a mail program or a route may be missing only here. */
+/* So many attempts follow each other without a pause: one on each node, and at least three. */
+uint64_t outbox_first_tries(const struct config *c);
+/*
+ * Passes the turn to the next node, since a mail program or a route may be missing only here. With
+ * ERROR NULL, the previous error stays.
+ */
 void outbox_failed(json_t *ledger, const char *target, const struct sender *s, const char *error);
 
 #endif

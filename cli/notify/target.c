@@ -73,7 +73,8 @@ static bool read_line(const char *path, const char *what, char ret_line[TARGET_T
 	struct text text;
 
 	if (!in) {
-		print_error("cfs notify: cannot read the %s from %s: %s\n", what, path,
+		/* PATH may be the token itself, by mistake. */
+		print_error("cfs notify: cannot read the file that --token-file names: %s\n",
 			    strerror(errno));
 		return false;
 	}
@@ -94,16 +95,22 @@ static bool read_line(const char *path, const char *what, char ret_line[TARGET_T
 	return true;
 }
 
-static const char *options_fault(const struct target_input *in)
+bool target_is_kind(const char *word)
 {
 	static const char *const kinds[] = { "mail",  "ntfy",	 "gotify",
 					     "slack", "webhook", "heartbeat" };
-	const bool is_mail = !strcmp(in->kind, "mail");
-	size_t i = 0;
 
-	while (i < ARRAY_LEN(kinds) && strcmp(kinds[i], in->kind) != 0)
-		i++;
-	if (i == ARRAY_LEN(kinds))
+	for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
+		if (!strcmp(kinds[i], word))
+			return true;
+	return false;
+}
+
+const char *target_options_fault(const struct target_input *in)
+{
+	const bool is_mail = !strcmp(in->kind, "mail");
+
+	if (!target_is_kind(in->kind))
 		return "the kind of a target is mail, ntfy, gotify, slack, webhook or heartbeat";
 	if (in->every_s && strcmp(in->kind, "heartbeat") != 0)
 		return "--every is only for a heartbeat";
@@ -120,6 +127,8 @@ static const char *values_fault(const char *kind, const char *address, const cha
 {
 	const char *fault = (strcmp(kind, "mail") ? target_url_fault : target_mail_fault)(address);
 
+	if (!fault && !strcmp(kind, "ntfy") && !strchr(address + strlen("https://"), '/'))
+		return "the URL lacks the topic, as in https://ntfy.example.org/TOPIC";
 	if (!fault && !is_one_word(token))
 		return "the token must be one word of ASCII characters";
 	if (!fault && !strcmp(kind, "gotify") && !*token && !strstr(address, "token="))
@@ -127,21 +136,30 @@ static const char *values_fault(const char *kind, const char *address, const cha
 	return fault;
 }
 
+/* Drops the blanks behind the commas of a list of mailboxes, and the slashes behind a topic. */
+static void tidy(const char *kind, char *address)
+{
+	if (!strcmp(kind, "ntfy"))
+		input_trim_slashes(address);
+	for (char *comma; !strcmp(kind, "mail") && (comma = strstr(address, ", "));)
+		memmove(comma + 1, comma + 2, strlen(comma + 2) + 1);
+}
+
 json_t *target_read(const struct target_input *in)
 {
 	const bool is_mail = !strcmp(in->kind, "mail");
-	char line[TARGET_TEXT_MAX], token[TARGET_TEXT_MAX] = "";
-	const char *fault = options_fault(in), *address = in->address;
+	char address[TARGET_TEXT_MAX + 1], token[TARGET_TEXT_MAX] = "";
+	const char *fault;
 	json_t *target;
 
-	if (!fault && (!address || !strcmp(address, "-"))) {
-		if (!read_line("-", is_mail ? "mail address" : "URL", line))
-			return NULL;
-		address = line;
-	}
-	if (!fault && in->token_file && !read_line(in->token_file, "token", token))
+	if (in->address && strcmp(in->address, "-") != 0)
+		snprintf(address, sizeof(address), "%s", in->address);
+	else if (!read_line("-", is_mail ? "mail address" : "URL", address))
 		return NULL;
-	fault = fault ?: values_fault(in->kind, address, token);
+	if (in->token_file && !read_line(in->token_file, "token", token))
+		return NULL;
+	tidy(in->kind, address);
+	fault = values_fault(in->kind, address, token);
 	if (fault) {
 		print_error("cfs notify: %s\n", fault);
 		return NULL;

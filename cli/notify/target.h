@@ -15,12 +15,15 @@ struct target_input {
 	uint32_t every_s;
 };
 
+bool target_is_kind(const char *word);
 /* These return what is wrong, in words that quote nothing of the input, or NULL. Pure. */
+const char *target_options_fault(const struct target_input *in);
 const char *target_name_fault(const char *name);
 const char *target_mail_fault(const char *addresses);
 const char *target_url_fault(const char *url);
 
-/* The object for the document of targets, or NULL after saying why on stderr. */
+/* IN has no fault of its options. The object for the document of targets, or NULL after saying why
+ * on stderr. */
 json_t *target_read(const struct target_input *in);
 
 #endif

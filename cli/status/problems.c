@@ -15,12 +15,37 @@ bool problem_is_worse(const json_t *a, const json_t *b)
 	return rank_of(a) > rank_of(b);
 }
 
+/* Jobs come first, since users notice them. All voters that the quorum needs share one line. */
+static void list_consequence(json_t *group, json_t *problem)
+{
+	json_t *list = json_object_get(group, "consequences");
+	const size_t nr = json_array_size(list);
+	json_t *last = nr ? json_array_get(list, nr - 1) : NULL;
+	size_t nr_jobs = 0;
+
+	while (field_is(json_array_get(list, nr_jobs), "kind", "job_down"))
+		nr_jobs++;
+	if (list && field_is(problem, "kind", "job_down")) {
+		json_array_insert(list, nr_jobs, problem);
+	} else if (field_is(last, "kind", "quorum_at_risk") &&
+		   field_is(problem, "kind", "quorum_at_risk")) {
+		json_t *joined = json_copy(last);
+
+		json_object_set_new(joined, "text",
+				    json_sprintf("%s or %s", field_text(last, "text"),
+						 field_text(problem, "other_node")));
+		json_array_set_new(list, nr - 1, joined);
+	} else {
+		field_append(group, "consequences", problem);
+	}
+}
+
 /* Monitoring systems show only the first line, so a worse consequence becomes a part of it. */
 static void add_consequence(json_t *group, json_t *problem)
 {
 	field_append(group, "members", json_object_get(problem, "id"));
 	if (!problem_is_worse(problem, group)) {
-		field_append(group, "consequences", problem);
+		list_consequence(group, problem);
 		return;
 	}
 	json_object_set_new(group, "text",
@@ -68,6 +93,8 @@ void problem_print_group(FILE *out, const json_t *group, const char *indent, siz
 	const json_t *list = json_object_get(group, "consequences");
 	const size_t nr = json_array_size(list);
 
+	if (nr - 1 == max_shown)
+		max_shown = nr;
 	problem_print_headline(out, group);
 	fputc('\n', out);
 	for (size_t i = 0; i < nr && i < max_shown; i++)

@@ -125,7 +125,8 @@ static json_t *cause_of_down_node(const struct search *x, const json_t *problem)
 /* All who cannot reach one node, or all nodes that lack one external filesystem, are one fault. */
 static json_t *cause_of_link(const struct search *x, const json_t *problem)
 {
-	return find(x, "unreachable", field_text(problem, "node"));
+	return find(x, "node_down", field_text(problem, "other_node")) ?:
+		       find(x, "unreachable", field_text(problem, "node"));
 }
 
 static json_t *cause_of_drift(const struct search *x, const json_t *problem)
@@ -223,7 +224,8 @@ void status_find_causes(struct status *s)
 
 	json_array_foreach(s->problems, i, problem)
 		add_to_index(&x, problem, i);
-	/* Backwards, so that the remedy of the first among the worst consequences remains. */
+	/* A filesystem that waits for a node has the more exact remedy. That of the first remains.
+	 */
 	for (i = json_array_size(s->problems); i-- > 0;) {
 		json_t *root = problem = json_array_get(s->problems, i);
 
@@ -233,7 +235,7 @@ void status_find_causes(struct status *s)
 		if (root == problem)
 			continue;
 		json_object_set(problem, "cause", json_object_get(root, "id"));
-		if (problem_is_worse(problem, root))
+		if (problem_is_worse(problem, root) && field_is(root, "kind", "node_down"))
 			json_object_set(root, "remedy", json_object_get(problem, "remedy"));
 	}
 }

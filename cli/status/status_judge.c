@@ -43,6 +43,7 @@ const char *status_verdict_name(enum status_verdict verdict)
 /* What a problem is about. A problem's id has its kind, the first of the names, and `detail`. */
 struct subject {
 	const char *filesystem, *job, *node, *detail;
+	const char *other; /* a second node, or one that is no part of the id */
 };
 
 #define ABOUT(...) (&(struct subject){ __VA_ARGS__ })
@@ -69,11 +70,12 @@ __attribute__((format(printf, 6, 7))) static void report(struct status *s,
 	text = json_vsprintf(fmt, ap);
 	va_end(ap);
 	json_array_append_new(s->problems,
-			      json_pack("{ss ss so so so sn sn ss? ss? ss?}", "severity",
+			      json_pack("{ss ss so so so sn sn ss? ss? ss? ss?}", "severity",
 					status_verdict_name(severity), "kind", kind, "text", text,
 					"remedy", remedy, "id", id_of(kind, about), "cause",
 					"since", "node", about->node, "filesystem",
-					about->filesystem, "job", about->job));
+					about->filesystem, "job", about->job, "other_node",
+					about->other));
 	if (severity > s->verdict)
 		s->verdict = severity;
 }
@@ -146,6 +148,22 @@ static void judge_service(struct status *s)
 				  &c->fs[i], json_string("is not served"));
 }
 
+static json_t *down_node_remedy(const struct status *s, const struct config_node *n)
+{
+	const struct health_map *m = &s->health.map;
+	const size_t index = health_index_of(m, n->id);
+
+	if (index < m->nr_sources && m->has_answered[index])
+		return json_sprintf(
+			"cfsd runs on %s. If it has not just started, check that node's "
+			"network and firewalls, and the log of cfsd there.",
+			n->name);
+	return json_sprintf(
+		"Start cfsd on %s, or repair its network. If it is gone for good, run cfs "
+		"node remove %s.",
+		n->name, n->name);
+}
+
 static void judge_nodes(struct status *s)
 {
 	for (size_t i = 0; i < s->config->nr_nodes; i++) {
@@ -154,11 +172,9 @@ static void judge_nodes(struct status *s)
 		/* A node that has never run cfsd may be a machine that only mounts. */
 		if (!status_node_is_up(s, i) && n->state != NODE_NEVERUP)
 			report(s, STATUS_DEGRADED, "node_down", ABOUT(.node = n->name),
-			       json_sprintf("Start cfsd on %s, or repair its network. If it is "
-					    "gone for good, run cfs node remove %s.",
-					    n->name, n->name),
-			       "node %s is not up%s", n->name,
-			       s->quorum && n->state == NODE_COMINGUP ? " yet" : "");
+			       down_node_remedy(s, n), "node %s is not up%s%s", n->name,
+			       s->quorum && n->state == NODE_COMINGUP ? " yet" : "",
+			       n->use == NODE_DRAINED ? " (it is drained)" : "");
 		if (status_node_is_up(s, i) && !site_quorum_allows(n->site_quorum))
 			report(s, STATUS_DEGRADED, "corosync", ABOUT(.node = n->name),
 			       json_string(site_quorum_remedy(n->site_quorum)),
@@ -387,7 +403,8 @@ static void judge_links(struct status *s)
 		for (size_t to = 0; to < m->nr_targets; to++)
 			if (health_closed_ports(m, from, to))
 				report(s, STATUS_DEGRADED, "unreachable",
-				       ABOUT(.node = node_name_of(s->config, m->ids[to])),
+				       ABOUT(.node = node_name_of(s->config, m->ids[to]),
+					     .other = node_name_of(s->config, m->ids[from])),
 				       json_string("Check firewalls and routes, and the log of "
 						   "cfsd there."),
 				       "%s cannot connect to all ports of %s",
@@ -414,7 +431,8 @@ static void judge_votes(struct status *s)
 		const struct health_risk *risk = &s->health.risks[i];
 
 		if (!risk->fs && risk->remedy != REMEDY_JOIN)
-			report(s, STATUS_DEGRADED, "quorum_at_risk", ABOUT(0),
+			report(s, STATUS_DEGRADED, "quorum_at_risk",
+			       ABOUT(.other = node_name_of(s->config, risk->node)),
 			       health_risk_remedy(s->config, risk),
 			       "the quorum would not survive the failure of %s",
 			       node_name_of(s->config, risk->node));
@@ -457,7 +475,9 @@ static void judge_jobs(struct status *s)
 		else
 			report(s, STATUS_DEGRADED, "job_down", ABOUT(.job = name),
 			       status_job_remedy(name, sum->phase), "job %s is down%s", name,
-			       sum->phase == PHASE_SCHEDULED ? ": its last run has failed" : "");
+			       sum->phase == PHASE_SCHEDULED ? ": its last run has failed" :
+			       sum->phase == PHASE_STARTING  ? ": it is still starting" :
+							       "");
 	}
 }
 

@@ -3,7 +3,7 @@
 """A web server for the tests of cfs notify, on 127.0.0.1:8025 of each node.
 
 serve DIR PID...      enters the network of each PID, and appends the requests to DIR/requests.
-                      It answers 503 while DIR/outage exists.
+                      It answers 503 while DIR/outage exists, and late for /hangs.
 show DIR PATH EXPR    prints a Python expression over `got`, the requests to PATH
 """
 import ctypes
@@ -14,6 +14,7 @@ import json
 import os
 import sys
 import threading
+import time
 
 CLONE_NEWNET = 0x40000000
 
@@ -21,6 +22,8 @@ CLONE_NEWNET = 0x40000000
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
+        if self.path == "/hangs":
+            time.sleep(60)
         is_down = os.path.exists(f"{sys.argv[2]}/outage")
         if not is_down:
             with open(f"{sys.argv[2]}/requests", "a") as f:

@@ -83,6 +83,22 @@ for text in "$(cfs status --check || true)" "$(got /hook 'got[-1]["text"]')"; do
 done
 must_be "the causes" "$(says "$here" '*[p["id"] for p in s["problems"] if not p["cause"]]')" \
 	"node_down:$dead job_down:web"
+
+step "a rename is no new fault, and the all-clear says what became of a job"
+cfs node rename "$dead" renamed
+has_followed() { [[ $(cfs notify list) == *"Reported: node renamed is not up"* ]]; }
+eventually 30 "the alert has the new name" has_followed
 lab start "$dead"
 cfs job remove web
-await_all_clear job_down:web "node_down:$dead"
+eventually 90 "the all-clears" has_ended job_down:web node_down:renamed
+must_be "the problems that were reported" "$(raised)" "job_down:web node_down:$dead"
+must_contain "$(got /hook '*[r["text"] for r in got]')" "The job was removed."
+
+step "a target that hangs holds up no other"
+eventually 30 "the outbox is empty" is_outbox_empty
+: >"$caught/requests"
+for name in a b c d e f g h; do cfs notify add "hangs-$name" webhook "$url/hangs" >/dev/null; done
+on "$here" env -C / cfs job add first --restart no -- false
+await_problem job_down:first
+on "$here" env -C / cfs job add second --restart no -- false
+eventually 10 "the second message" has_raised job_down:first job_down:second

@@ -205,19 +205,21 @@ static int draw_jobs(int y, const json_t *sample)
 	const size_t nr = json_array_size(all);
 	const char *name = NULL;
 	size_t i, nr_down = 0;
+	bool has_degraded = false;
 	int x;
 
 	if (!nr)
 		return y;
 	json_array_foreach(all, i, job) {
+		has_degraded |= list_has_problem(job) && field_number(job, "running") > 0;
 		if (list_has_problem(job) && !nr_down++)
 			name = field_text(job, "name");
 	}
 	x = paint_format(y, 1, STYLE_STRONG, "%zu declared job%s: ", nr, nr == 1 ? "" : "s");
 	if (nr_down) {
 		paint_text(y, 0, 1, STYLE_BAD, "!");
-		paint_format(y, x, STYLE_BAD, "%zu down or degraded (%s%s)", nr_down, name,
-			     nr_down > 1 ? ", ..." : "");
+		paint_format(y, x, STYLE_BAD, "%zu down%s (%s%s)", nr_down,
+			     has_degraded ? " or degraded" : "", name, nr_down > 1 ? ", ..." : "");
 	} else {
 		paint_text(y, x, COLS, STYLE_PLAIN, "none down");
 	}

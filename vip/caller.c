@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cluster/config/service_text.h"
+#include "cluster/client/service_text.h"
 #include "common/by_id.h"
 #include "common/cleanup.h"
 #include "common/hash.h"

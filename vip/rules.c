@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cluster/config/service_text.h"
+#include "cluster/client/service_text.h"
 #include "common/by_id.h"
 #include "common/bytes.h"
 #include "common/net/neighbour.h"

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cluster/config/service_text.h"
+#include "cluster/client/service_text.h"
 #include "common/bytes.h"
 #include "common/escape.h"
 #include "common/input.h"

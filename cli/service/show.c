@@ -8,7 +8,7 @@
 #include "cli/lib/json.h"
 #include "cli/lib/lookup.h"
 #include "cli/service/state.h"
-#include "cluster/config/service_text.h"
+#include "cluster/client/service_text.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 

@@ -6,7 +6,7 @@
 #include <sys/socket.h>
 
 #include "cli/lib/ask.h"
-#include "cluster/config/service_text.h"
+#include "cluster/client/service_text.h"
 #include "common/cleanup.h"
 #include "common/clock.h"
 #include "common/escape.h"

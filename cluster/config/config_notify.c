@@ -5,14 +5,6 @@
 
 #include "cluster/config/config_apply.h"
 
-bool config_node_notifies(const struct config *c, uint32_t node)
-{
-	const struct config_node *n = config_node_by_id(c, node);
-
-	return c->notify[NOTIFY_TARGETS].text && n &&
-	       (n->voter || n - c->nodes < NOTIFY_FIRST_NODES);
-}
-
 bool config_notify_is_used(const struct config *c)
 {
 	for (size_t i = 0; i < NR_NOTIFY_DOCUMENTS; i++)

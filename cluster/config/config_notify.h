@@ -11,7 +11,13 @@
 enum { CONFIG_NOTIFY_LEVEL = 10, NOTIFY_DOCUMENT_MAX = 384 << 10, NOTIFY_FIRST_NODES = 32 };
 
 /* Whether NODE runs cfs-notify: there is a target, and it votes or is among the first nodes. */
-bool config_node_notifies(const struct config *c, uint32_t node);
+static inline bool config_node_notifies(const struct config *c, uint32_t node)
+{
+	const struct config_node *n = config_node_by_id(c, node);
+
+	return c->notify[NOTIFY_TARGETS].text && n &&
+	       (n->voter || n - c->nodes < NOTIFY_FIRST_NODES);
+}
 
 /* For config.c. */
 bool config_notify_is_used(const struct config *c);

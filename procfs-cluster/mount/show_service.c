@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "cluster/config/service_text.h"
+#include "cluster/client/service_text.h"
 #include "cluster/lease/service_report.h"
 #include "common/cleanup.h"
 #include "procfs-cluster/mount/show.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "cluster/config/service_text.h"
+#include "cluster/client/service_text.h"
 
 #include <netinet/in.h>
 

@@ -333,8 +333,11 @@ static bool drop_one_old_copy(struct disks *ds)
 	for (size_t i = 0; i < ds->table.nr_places; i++) {
 		const struct replica_place p = ds->table.places[i];
 		const struct replica_state *s = disks_state(ds, p.fs);
+		/* Other nodes have the data, and the old copy keeps a rebuild off its disk. */
+		const bool is_in_the_way = p.disk != DISK_NONE && ds->health[p.disk].error &&
+					   s->needs_other_node && s->behind_ms;
 
-		if (p.disk != DISK_NONE &&
+		if (p.disk != DISK_NONE && !is_in_the_way &&
 		    (!s->is_ready || !s->has_no_damage || ds->health[p.disk].error))
 			continue;
 		for (uint32_t disk = 0; disk < DISKS_MAX; disk++)

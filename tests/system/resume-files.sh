@@ -165,10 +165,10 @@ finish node2
 has_said "0 own"
 
 step "the first save says that the local files are too large, or that a daemon would be missing"
-new_job '--every 1 --scratch 2M' <<<'yes | head -c 3M >/tmp/large; pause one'
+new_job '--every 1s --scratch 2M' <<<'yes | head -c 3M >/tmp/large; pause one'
 interrupt node1 "$job 2>why" 'grep -qs "files have 3 MiB, and the limit is 2 MiB.*/tmp/large.*--scratch" why' KILL
 user node1 'grep -e --scratch why && rm why'
-new_job '--every 1' <<<'(sleep 1000 &); pause one'
+new_job '--every 1s' <<<'(sleep 1000 &); pause one'
 interrupt node1 "$job 2>why" 'grep -qs "outlived its parent" why' KILL
 user node1 'grep "outlived its parent" why'
 must_fail "give a size" user node1 'cfs run --resume=saved --scratch 20 true'

@@ -35,7 +35,7 @@ must_equal_twin a out open closed
 end_if_short
 
 step "a job that is killed continues from its last checkpoint, and warns of closed files"
-job="--resume=saved --every 1 python3 sim b 60 >>b.out"
+job="--resume=saved --every 1s python3 sim b 60 >>b.out"
 must_be "the status" "$(interrupt node1 "$job" 'test -s b.starts -a saved/checkpoint -nt b.starts && sleep 0.5 && touch later' KILL)" 137
 eventually 10 "no process is left" is_gone node1
 said=$(user node2 "rm b.hold; cfs run 2>&1 $job")
@@ -50,7 +50,7 @@ said=$(user node2 "touch early; cfs run 2>&1 $job")
 
 step "--files takes closed files back"
 user node1 "mkdir d; mv c.hold d"
-job="--resume=saved --every 1 --files d python3 sim d/c 60 closes >/dev/null"
+job="--resume=saved --every 1s --files d python3 sim d/c 60 closes >/dev/null"
 must_be "the status" "$(interrupt node1 "$job" 'test -d saved/checkpoint && sleep 0.5' KILL)" 137
 user node2 "cfs run $job & while kill -0 \$! 2>/dev/null; do sleep 2; rm -f d/c.hold; done; wait \$!"
 must_equal_twin d/c open closed
@@ -107,7 +107,7 @@ user node2 "touch tmp; cfs run $job && grep -x $((70 << 20)) tmp.out"
 
 step "it has them all, even if they are too many to list"
 for signal in TERM KILL; do
-	job="--resume=saved --every 1 bash -ec 'mkdir /tmp/$signal; touch /tmp/$signal/{1..300}; yes | head -c 70M >/tmp/$signal/large
+	job="--resume=saved --every 1s bash -ec 'mkdir /tmp/$signal; touch /tmp/$signal/{1..300}; yes | head -c 70M >/tmp/$signal/large
 		touch $signal.made; until [ -e $signal.go ]; do sleep 0.1; done; rm /tmp/$signal/{{1..300},large}'"
 	status=$(interrupt node1 "$job" "test -e $signal.made -a saved/checkpoint -nt $signal.made" $signal)
 	must_be "the status" "$status" $((128 + $(kill -l $signal)))

@@ -22,7 +22,7 @@ PAUSE='touch waits; until [ -e go ]; do sleep 0.5; done'
 declare -A jobs
 is_in_state() { [[ $(as_ada squeue -h -t all -j "${jobs[$1]}" -O State:) =~ ^($2) ]]; } # NAME STATES
 has() { as_ada sh -c "test -e $1"; } # PATTERN
-submit() # NAME SECONDS-BETWEEN-SAVES SCRIPT SBATCH-OPTION...
+submit() # NAME TIME-BETWEEN-SAVES SCRIPT SBATCH-OPTION...
 {
 	as_ada mkdir "$1"
 	jobs[$1]=$(as_ada env -C "$1" sbatch --parsable --requeue --output said "${@:4}" \
@@ -54,12 +54,12 @@ slurm node1 scontrol update PartitionName=normal GraceTime=5
 # Its tasks end with 0 when they are told to.
 TWO_TASKS="echo start >>result; until [ -e \$CFS_RESUME_DIR/checkpoint ]; do sleep 0.5; done
 	srun -n 2 sh -c 'trap \"exit 0\" TERM; $PAUSE; echo whole >part.\$SLURM_PROCID'"
-submit requeued 3 "$TWO_TASKS; sleep 5; cat part.* >>result" --ntasks 2 --nodelist node1
-submit direct 3 "${TWO_TASKS/srun/$SLURM/usr/bin/srun}; cat part.* >>result" --ntasks 2 --nodelist node1
+submit requeued 3s "$TWO_TASKS; sleep 5; cat part.* >>result" --ntasks 2 --nodelist node1
+submit direct 3s "${TWO_TASKS/srun/$SLURM/usr/bin/srun}; cat part.* >>result" --ntasks 2 --nodelist node1
 submit direct-later 1h "$SLURM/usr/bin/srun true; $PAUSE; $SLURM/usr/bin/srun touch result" --nodelist node1
-submit direct-beside 3 "srun -n 2 sh -c '$PAUSE' & until [ -e waits ]; do sleep 0.5; done
+submit direct-beside 3s "srun -n 2 sh -c '$PAUSE' & until [ -e waits ]; do sleep 0.5; done
 	$SLURM/usr/bin/srun --overlap true; sleep 2; touch go; wait; echo end >result" --ntasks 2 --nodelist node1
-submit preempted 3 "$TWO_TASKS; cat part.* >>result" --ntasks 2 --nodelist node2
+submit preempted 3s "$TWO_TASKS; cat part.* >>result" --ntasks 2 --nodelist node2
 submit warned 1h "#SBATCH --time=60 --signal=B:USR1@3600
 	trap 'echo warned >>result' USR1; $PAUSE; echo end >>result" --nodelist node1
 submit signalled 1h "echo start >>result; trap 'scontrol requeuehold \$SLURM_JOB_ID' USR1

@@ -126,7 +126,7 @@ static struct columns columns_to_decode(struct stripe_call *sc)
 /* Reads C from K slots. Returns how many can give it. */
 static unsigned read_sources(struct stripe_call *sc, struct columns c)
 {
-	enum { READ_ANYWAY, IDLE, AVOIDED, FAILED } ranks[CODE_WIDTH_MAX];
+	enum { READ_ANYWAY, IDLE, AVOIDED, FAILED } ranks[CODE_WIDTH_MAX] = { 0 };
 	unsigned nr = 0;
 
 	EACH_SLOT(sc, s) {

@@ -105,7 +105,7 @@ enum repl_action_type {
 	REPL_ACT_TAIL,	 /* to node: every record after pos.lsn that the log holds */
 	REPL_ACT_ACCEPT, /* answer node's attach: mode, pos, epoch */
 	REPL_ACT_REFUSE, /* answer node's attach (status < 0), or tell it of a higher epoch (status 0); epoch */
-	REPL_ACT_DROP,	 /* close node's connection to us */
+	REPL_ACT_DROP,	 /* close node's connection to us; status -ETIMEDOUT: it has not acknowledged in time */
 	REPL_ACT_SYNC,	 /* have node make all it has durable, then SYNCED; it has pos */
 	REPL_ACT_RECOVER, /* at epoch: make the store fit to be served from after lost writes, then RECOVERED */
 	REPL_ACT_ATTACH, /* connect to node and ask for what follows pos: flags, epoch */

@@ -199,7 +199,12 @@ static void on_heard(struct repl *r, const struct repl_event *ev)
 {
 	struct repl_peer *p = peer_of(r, ev->node);
 
-	if (p && follows(p) && p->deadline_ms && ev->now_ms + r->conf.ack_ms <= p->slow_until_ms)
+	if (!p || !follows(p) || !p->deadline_ms)
+		return;
+	/* No tick has come for long, so this node has stalled, and the answer may be unread. */
+	if (ev->now_ms >= p->deadline_ms + r->conf.ack_ms)
+		p->slow_until_ms += ev->now_ms - p->deadline_ms;
+	if (ev->now_ms + r->conf.ack_ms <= p->slow_until_ms)
 		p->deadline_ms = ev->now_ms + r->conf.ack_ms;
 }
 
@@ -209,10 +214,13 @@ static void lose(struct repl *r, struct repl_peer *p)
 	p->deadline_ms = 0;
 }
 
-static void let_go(struct repl *r, struct repl_peer *p, struct repl_actions *out)
+static struct repl_action *let_go(struct repl *r, struct repl_peer *p, struct repl_actions *out)
 {
-	repl_emit(out, REPL_ACT_DROP)->node = p->node;
+	struct repl_action *a = repl_emit(out, REPL_ACT_DROP);
+
+	a->node = p->node;
 	lose(r, p);
+	return a;
 }
 
 static void on_synced(struct repl *r, const struct repl_event *ev, struct repl_actions *out)
@@ -249,7 +257,7 @@ static void drop_late_followers(struct repl *r, uint64_t now_ms, struct repl_act
 {
 	for (struct repl_peer *p = r->peers; p < r->peers + r->nr_peers; p++)
 		if (follows(p) && p->deadline_ms && now_ms >= p->deadline_ms)
-			let_go(r, p, out);
+			let_go(r, p, out)->status = -ETIMEDOUT;
 }
 
 void repl_server_event(struct repl *r, const struct repl_event *ev, struct repl_actions *out)

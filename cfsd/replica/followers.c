@@ -81,6 +81,16 @@ bool follower_is_there(struct volume *v, const struct follower *f)
 	       rpc_conn_silence(f->conn) < MAX(limit_ms, h->allowed_silence_ms ? h->allowed_silence_ms(h->ctx) : 0);
 }
 
+void follower_log_late(struct volume *v, uint32_t node)
+{
+	const struct follower *f = follower_of(v, node);
+
+	if (f)
+		log_info("fs", "%s: node %u has not confirmed a change in time: %s", v->name, node,
+			 follower_is_there(v, f) ? "its machine answers, so check its disk" :
+						   "its machine is silent");
+}
+
 void followers_listen(struct volume *v)
 {
 	for (const struct follower *f = v->followers; f < v->followers + v->nr_followers; f++)

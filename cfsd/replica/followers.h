@@ -22,6 +22,7 @@ void follower_forget(struct volume *v, uint32_t node, int status);
 void follower_drop(struct volume *v, uint32_t node);
 /* The same, but it is not the core that wants it, so the core is told. */
 void follower_lose(struct volume *v, uint32_t node);
+void follower_log_late(struct volume *v, uint32_t node);
 /* Tells the core which of those that owe an acknowledgement are there. */
 void followers_listen(struct volume *v);
 void followers_conn_down(struct volume *v, struct rpc_conn *conn);

@@ -115,6 +115,8 @@ static int run_action(struct volume *v, const struct repl_action *a, const struc
 			rpc_send(e->conn, MSG_repl_refuse, &(struct msg_repl_refuse_req){ .fs = v->fs, .epoch = a->epoch });
 		break;
 	case REPL_ACT_DROP:
+		if (a->status == -ETIMEDOUT)
+			follower_log_late(v, a->node);
 		follower_drop(v, a->node);
 		break;
 	case REPL_ACT_SYNC:

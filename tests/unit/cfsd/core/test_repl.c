@@ -633,6 +633,28 @@ Test(repl, a_stall_of_the_primary_drops_no_backup)
 	node_end(n);
 }
 
+Test(repl, a_long_stall_of_the_primary_does_not_count_against_a_backup)
+{
+	struct node *n = server_abc();
+
+	made(n);
+	n->now += 8000;
+	for (int i = 0; i < 9; i++) {
+		step(n, (struct repl_event){ .type = REPL_EV_HEARD, .node = B });
+		step(n, (struct repl_event){ .type = REPL_EV_HEARD, .node = C });
+		tick(n, 0);
+		cr_assert_null(find(n, REPL_ACT_DROP, B));
+		cr_assert_null(find(n, REPL_ACT_DROP, C));
+		n->now += 500;
+	}
+	ack(n, B, 11);
+	step(n, (struct repl_event){ .type = REPL_EV_HEARD, .node = C });
+	tick(n, 0);
+	cr_assert_null(find(n, REPL_ACT_DROP, B));
+	cr_assert_eq(find(n, REPL_ACT_DROP, C)->status, -ETIMEDOUT, "it has had its five seconds");
+	node_end(n);
+}
+
 Test(repl, full_member_leaves_while_two_others_are_in_sync)
 {
 	struct node *n = server_abc();

@@ -2,6 +2,7 @@
 #include "cli/lib/json.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 bool cli_print_json_as(const json_t *value, size_t flags)
 {
@@ -39,6 +40,16 @@ uint64_t field_count(const json_t *object, const char *name)
 bool field_is(const json_t *object, const char *name, const char *text)
 {
 	return !strcmp(field_text(object, name), text);
+}
+
+int field_width(const json_t *rows, const char *name, const char *heading)
+{
+	size_t width = strlen(heading), i;
+	const json_t *row;
+
+	json_array_foreach(rows, i, row)
+		width = MAX(width, strlen(field_text(row, name)));
+	return (int)width;
 }
 
 void field_append(json_t *object, const char *name, json_t *value)

@@ -20,6 +20,9 @@ json_int_t field_integer(const json_t *object, const char *name);
 uint64_t field_count(const json_t *object, const char *name);
 bool field_is(const json_t *object, const char *name, const char *text);
 
+/* The width of a column that has HEADING, and the text NAME of each of the ROWS. */
+int field_width(const json_t *rows, const char *name, const char *heading);
+
 /* Appends VALUE to the array in the field NAME, which is created if it is missing. */
 void field_append(json_t *object, const char *name, json_t *value);
 

@@ -67,12 +67,10 @@ static void print_delay(const struct config *c)
 
 static void print_table(const json_t *rows)
 {
-	int width = sizeof("NAME") - 1;
+	const int width = field_width(rows, "name", "NAME");
 	const json_t *row;
 	size_t i;
 
-	json_array_foreach(rows, i, row)
-		width = MAX(width, (int)strlen(field_text(row, "name")));
 	printf("%-*s  %-9s  %-7s  %7s  %s\n", width, "NAME", "KIND", "STATE", "WAITING", "ADDRESS");
 	json_array_foreach(rows, i, row)
 		printf("%-*s  %-9s  %-7s  %7lld  %s\n", width, field_text(row, "name"),

@@ -25,8 +25,8 @@ void disks_print_problems(const json_t *disks);
 const char *disks_remedy(const json_t *disks, size_t index);
 bool disks_has_node(const json_t *disks, const char *node);
 bool disks_has_node_with_several(const json_t *disks);
-/* Is the replica of FS on a failed disk of NODE? */
-bool disks_has_failed(const json_t *disks, const char *node, const char *fs);
+/* The failed disk of NODE that holds the replica of FS, or NULL. */
+const json_t *disks_find_failed(const json_t *disks, const char *node, const char *fs);
 bool disks_has_filling(const json_t *disks, const char *node);
 
 #endif

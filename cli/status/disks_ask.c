@@ -34,7 +34,7 @@ bool disks_ask_has_failed(const struct cli_node *n, uint32_t node, const char *f
 				    (void *)&rep) < 0)
 		return false;
 	disks = disks_of_reply(rep, target->name);
-	return disks_has_failed(disks, target->name, fs);
+	return disks_find_failed(disks, target->name, fs);
 }
 
 static uint32_t connect_ms(void *ctx, size_t node)

@@ -130,7 +130,7 @@ bool disks_has_filling(const json_t *disks, const char *node)
 	return false;
 }
 
-bool disks_has_failed(const json_t *disks, const char *node, const char *fs)
+const json_t *disks_find_failed(const json_t *disks, const char *node, const char *fs)
 {
 	json_auto_t *name = json_string(fs);
 	const json_t *disk, *replica;
@@ -141,7 +141,7 @@ bool disks_has_failed(const json_t *disks, const char *node, const char *fs)
 			continue;
 		json_array_foreach(json_object_get(disk, "replicas"), k, replica)
 			if (json_equal(replica, name))
-				return true;
+				return disk;
 	}
-	return false;
+	return NULL;
 }

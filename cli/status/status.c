@@ -64,7 +64,7 @@ static int ask_disks(const struct cli_node *n, struct status *s, int *node_errs)
 		struct health_risk *risk = &s->health.risks[i];
 
 		if (risk->fs && risk->remedy == REMEDY_WAIT &&
-		    disks_has_failed(s->disks, node_name_of(c, risk->other),
+		    disks_find_failed(s->disks, node_name_of(c, risk->other),
 				     config_fs_by_id(c, risk->fs)->name))
 			risk->remedy = REMEDY_DISK;
 	}

@@ -31,21 +31,10 @@ static json_t *find_any(const struct search *x, const char *kind)
 
 static json_t *find_failed_disk(const struct search *x, const char *node, const char *fs)
 {
-	json_auto_t *name = json_string(fs);
-	const json_t *disk, *replica;
-	size_t i, k;
+	const json_t *disk = disks_find_failed(x->s->disks, node, fs);
+	json_auto_t *subject = json_sprintf("%s:%s", node, field_text(disk, "dir"));
 
-	json_array_foreach(x->s->disks, i, disk) {
-		if (!field_is(disk, "node", node) || !*field_text(disk, "error"))
-			continue;
-		json_array_foreach(json_object_get(disk, "replicas"), k, replica) {
-			json_auto_t *subject = json_sprintf("%s:%s", node, field_text(disk, "dir"));
-
-			if (json_equal(replica, name))
-				return find(x, "disk_failed", json_string_value(subject));
-		}
-	}
-	return NULL;
+	return disk ? find(x, "disk_failed", json_string_value(subject)) : NULL;
 }
 
 /* Why a replica of FS is not usable. FS may be NULL. */

@@ -2,7 +2,6 @@
 /* cfs tier list. */
 #include <stdio.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "cli/lib/units.h"
 #include "cli/status/tiers.h"
@@ -76,13 +75,11 @@ static json_t *describe(const struct config *c, const struct config_tier *t,
 
 static void print_table(const json_t *tiers)
 {
-	int width = sizeof("NAME") - 1;
+	const int width = field_width(tiers, "name", "NAME");
 	char size[UNITS_LEN];
 	const json_t *t;
 	size_t i;
 
-	json_array_foreach(tiers, i, t)
-		width = MAX(width, (int)strlen(field_text(t, "name")));
 	printf("%-*s  %-9s  %10s  %-7s  %s\n", width, "NAME", "STATE", "USED", "DEFAULT", "PLACE");
 	json_array_foreach(tiers, i, t)
 		printf("%-*s  %-9s  %10s  %-7s  %s at %s\n", width, field_text(t, "name"),

@@ -128,6 +128,7 @@ struct lease_peer {
 	uint64_t seen_ms;	/* its last heartbeat or report; 0: none that counts */
 	bool said_goodbye;	/* in that one */
 	bool needs_heartbeats;
+	uint64_t unwatched_ms;	/* when it last needed none */
 	uint64_t tree_until_ms; /* when it is down without a further report; 0: heartbeats decide */
 };
 

@@ -99,6 +99,14 @@ static bool is_server_silent(const struct lease_view *v)
 	       have_members_reported(v, heard_ms + t->heartbeat_ms);
 }
 
+/* A node of the tree can get a replica and become the primary before its first heartbeat. */
+static bool is_first_heartbeat_due(const struct lease_view *v)
+{
+	const struct lease_peer *server = peer_find(v->l, v->fs->server);
+
+	return server && server->tree_until_ms && !has_ended(v->l, server->unwatched_ms, v->now);
+}
+
 /* ---- reports ---- */
 
 const struct lease_position *lease_said(const struct lease_leader *l, uint32_t node, uint32_t fs)
@@ -473,8 +481,8 @@ bool lease_choose(const struct lease_view *v, struct cmd_fs_change *ret_cmd)
 	const struct config_fs *fs = v->fs;
 	const struct lease_taking *t = BY_ID_FIND(v->l->taking, v->l->nr_taking, fs->id);
 	struct cmd_fs_change cmd = { .fs = fs->id, .expected = fs->epoch };
-	bool dead = lease_over(v->l, fs->server, v->now) || has_server_exited(v) ||
-		    is_server_silent(v);
+	bool dead = !is_first_heartbeat_due(v) && (lease_over(v->l, fs->server, v->now) ||
+						   has_server_exited(v) || is_server_silent(v));
 	bool no_lease = dead || has_ended(v->l, t ? t->granted_ms : 0, v->now);
 
 	if (!dead && !is_lost(v, fs->server) &&

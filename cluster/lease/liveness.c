@@ -47,10 +47,12 @@ void liveness_update(struct lease_leader *l, const struct config *c, uint64_t no
 		struct lease_peer *p = &l->peers[i];
 
 		/* A node that gets a replica keeps its last deadline until its first heartbeat. */
-		if (!p->needs_heartbeats)
+		if (!p->needs_heartbeats) {
 			p->tree_until_ms = MAX(p->seen_ms, l->since_ms) + TIME_TREE_DOWN_MS;
-		else if (liveness_of(l, p->id, now) == LIVENESS_DEAD)
+			p->unwatched_ms = now;
+		} else if (liveness_of(l, p->id, now) == LIVENESS_DEAD) {
 			p->seen_ms = 0; /* or it would seem alive again when it loses its replica */
+		}
 	}
 }
 

@@ -2,6 +2,7 @@
 /* A node that changes between reports through the tree and heartbeats. */
 #include <criterion/criterion.h>
 
+#include "cluster/lease/lease_choice.h"
 #include "cluster/lease/liveness.h"
 #include "tests/lib/large_config.h"
 
@@ -62,6 +63,36 @@ Test(liveness, a_new_replica_has_time_for_its_first_heartbeat)
 	cr_assert_eq(after(TIME_MARGIN_MS), LIVENESS_DEAD);
 	set_replica(false);
 	cr_assert_neq(after(50), LIVENESS_ALIVE);
+}
+
+static bool would_node_2_take_over(void)
+{
+	const struct config_fs *fs = &c->fs[0];
+	const struct lease_position pos = { .fs = fs->id,
+					    .at = fs->epoch,
+					    .copy = LEASE_COPY_WHOLE };
+	struct lease_actions out;
+	struct cmd_fs_change cmd;
+
+	lease_leader_step(&leader,
+			  &(struct lease_event){ LEASE_HEARTBEAT, now, true, .node = 2, .pos = &pos,
+						 .nr_pos = 1 },
+			  c, &out);
+	lease_actions_release(&out);
+	return lease_choose(&(struct lease_view){ &leader, c, fs, now }, &cmd) && cmd.server == 2;
+}
+
+Test(liveness, a_new_primary_has_time_for_its_first_heartbeat)
+{
+	struct config_fs *fs = &c->fs[0];
+
+	fs->nr_members = fs->nr_in_sync = 2;
+	fs->members[0] = fs->in_sync[0] = 2;
+	fs->members[1] = fs->in_sync[1] = fs->server = NODE;
+	after(100);
+	cr_assert_not(would_node_2_take_over());
+	after(TIME_LEASE_MS + TIME_MARGIN_MS);
+	cr_assert(would_node_2_take_over(), "it may have died meanwhile");
 }
 
 Test(liveness, a_report_neither_renews_nor_ends_a_lease)

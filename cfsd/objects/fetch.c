@@ -100,8 +100,10 @@ void fetch_store_missing(struct volume *v)
 	/* Unlisted bytes may include these objects already. */
 	for (size_t i = 0; i < found->nr && all.nr < MISSING_LISTED_MAX; i++)
 		missing_add(&all, &found->listed[i]);
-	if (all.nr > nr_known)
-		commit_txn(v, missing_put(&all, &v->txn.meta));
+	if (all.nr == nr_known)
+		return;
+	commit_txn(v, missing_put(&all, &v->txn.meta));
+	v->serving->objects.repack.must_salvage = true;
 }
 
 /* An acknowledged loss must not come back with each read. */

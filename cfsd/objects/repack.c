@@ -8,9 +8,11 @@
 #include "cfsd/objects/fetch.h"
 #include "cfsd/objects/job.h"
 #include "cfsd/volume/commit.h"
+#include "cluster/config/config_stripe.h"
 #include "cluster/config/config_tier.h"
 #include "common/array.h"
 #include "fs/objects/client.h"
+#include "fs/objects/missing.h"
 
 enum {
 	OBJECTS_MAX = 4096, /* in one pass */
@@ -54,13 +56,14 @@ static bool may_repack(const struct volume *v, uint32_t place)
 
 /* ---- the search ---- */
 
+/* Damaged objects come first, since their intact parts have lost their redundancy. */
 static int by_use(const void *first, const void *second)
 {
-	const struct catalog_entry *a = &((const struct sparse_object *)first)->entry,
-				   *b = &((const struct sparse_object *)second)->entry;
-	const uint64_t x = a->referenced * b->object.size, y = b->referenced * a->object.size;
+	const struct sparse_object *a = first, *b = second;
+	const uint64_t x = a->entry.referenced * b->entry.object.size,
+		       y = b->entry.referenced * a->entry.object.size;
 
-	return (x > y) - (x < y);
+	return b->is_damaged - a->is_damaged ?: (x > y) - (x < y);
 }
 
 static int by_name(const void *first, const void *second)
@@ -86,13 +89,20 @@ static void scan_catalog(struct volume *v, struct repacker *p)
 {
 	VIEW_SCAN(s, store_view(v->store), &p->catalog.next, VIEW_SAME_KIND);
 	struct sparse_object found = { 0 };
+	struct missing_objects missing;
 
+	if (missing_load(store_view(v->store), &missing) < 0)
+		missing.nr = 0;
 	for (unsigned i = 0; i < SCAN_KEYS && key_pass_next(v, &p->catalog, &s); i++) {
+		const struct wire_object *o = &found.entry.object;
+
 		p->nr_scanned++;
-		if (catalog_decode(s.at.val, s.at.vlen, &found.entry) < 0 ||
-		    !may_repack(v, found.entry.object.place))
+		if (catalog_decode(s.at.val, s.at.vlen, &found.entry) < 0)
 			continue;
-		if (packing_repack_need(&found.entry) > p->need ||
+		found.is_damaged = place_is_stripe(o->place) && missing_has(&missing, o);
+		if (!found.is_damaged && !may_repack(v, o->place))
+			continue;
+		if ((!found.is_damaged && packing_repack_need(&found.entry) > p->need) ||
 		    ARRAY_ADD(p->objects, p->nr, found) < 0)
 			repacker_note(p, &found.entry);
 	}
@@ -145,7 +155,7 @@ static bool is_due(const struct volume *v, const struct repacker *p, enum repack
 {
 	const uint64_t now = volume_now_ms(v), ended = p->catalog.ended_ms;
 
-	if (!ended || now >= ended + DAY_MS)
+	if (!ended || now >= ended + DAY_MS || (p->must_salvage && now >= p->retry_at_ms))
 		return true;
 	if (!p->least_need || p->least_need > need || now < p->retry_at_ms)
 		return false;
@@ -171,6 +181,7 @@ void repack_tick(struct volume *v)
 		forget_objects(p);
 		p->nr_scanned = p->nr_sparse = 0;
 		p->least_need = 0;
+		p->must_salvage = false;
 		key_pass_begin(v, &p->catalog, META_OBJECT, 0);
 	}
 	if (p->catalog.next.len)
@@ -228,6 +239,7 @@ static void take_object(struct volume *v, struct repack_job *job, const struct s
 		job->nr_parts = nr_before;
 		return;
 	}
+	job->is_salvage = o->is_damaged;
 	job->to.place = entry->object.place;
 	job->to.size += (uint32_t)bytes;
 	job->used_s = MAX(job->used_s, entry->used_s);
@@ -247,11 +259,14 @@ static void plan(struct volume *v, struct repacker *p, struct repack_job *job)
 		struct catalog_entry entry;
 
 		if (catalog_load(store_view(v->store), &o->entry.object, &entry) < 0 ||
-		    !may_repack(v, entry.object.place))
+		    (!o->is_damaged && !may_repack(v, entry.object.place)))
 			continue;
-		if (!has_room_for(job, &entry))
+		/* The rows of copied files can name more bytes than one object holds. */
+		if (o->is_damaged && entry.referenced > OBJECT_SIZE_MAX)
+			continue;
+		if (job->is_salvage || !has_room_for(job, &entry))
 			break;
-		if (packing_repack_need(&entry) > p->need)
+		if (!o->is_damaged && packing_repack_need(&entry) > p->need)
 			repacker_note(p, &entry);
 		else
 			take_object(v, job, o, &entry);
@@ -268,27 +283,34 @@ static void plan(struct volume *v, struct repacker *p, struct repack_job *job)
 static int read_parts(struct volume *v, struct repack_job *job)
 {
 	struct fs_view view = *store_view(v->store);
-	size_t at = 0;
+	size_t at = 0, nr_kept = 0;
 	int result = 0;
 
 	job->bytes = job->bytes ?: malloc(job->to.size);
 	if (!job->bytes)
 		return -ENOMEM;
 	fetch_attach(v, &job->fetched, &view);
-	for (size_t i = 0; i < job->nr_parts; at += job->parts[i++].len) {
+	for (size_t i = 0; i < job->nr_parts; i++) {
 		int r = view.fetch(view.fetcher, &job->parts[i], job->bytes + at);
 
+		if (r == -EIO && job->is_salvage)
+			continue;
 		if (r < 0 && r != -EREMOTE)
 			return r;
 		result = r ?: result;
+		at += job->parts[i].len;
+		job->parts[nr_kept++] = job->parts[i];
 	}
-	return result;
+	job->nr_parts = nr_kept;
+	job->to.size = (uint32_t)at;
+	return nr_kept ? result : -EIO;
 }
 
 /* Nothing is lost by a failure, and a fetch itself reports an object that is gone. */
 static void end_job(struct volume *v, struct repack_job *job, int status)
 {
 	struct repacker *p = &v->serving->objects.repack;
+	const bool is_salvage = job->is_salvage;
 
 	release_job(job);
 	if (!status)
@@ -297,6 +319,7 @@ static void end_job(struct volume *v, struct repack_job *job, int status)
 	if (status != -EIO && status != -ENOENT) {
 		p->nr_sparse += p->nr - p->next + 1;
 		p->least_need = REPACK_ALWAYS;
+		p->must_salvage |= is_salvage;
 		p->next = p->nr;
 	}
 	p->retry_at_ms = volume_now_ms(v) +

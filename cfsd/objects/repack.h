@@ -3,6 +3,8 @@
  * Gives back the space of overwritten and punched bytes. A pass finds the emptiest objects in the
  * catalog, and then their rows. A job copies all that is in use of a few such objects into a new
  * one, so each job frees more than it takes. Objects never change, so no write can spoil a job.
+ *
+ * The same jobs salvage what can still be read of a coded object that is beyond repair.
  */
 #ifndef CFS_CFSD_OBJECTS_REPACK_H
 #define CFS_CFSD_OBJECTS_REPACK_H

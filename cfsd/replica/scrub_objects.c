@@ -12,6 +12,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "cfsd/objects/repack.h"
 #include "cfsd/volume/commit.h"
 #include "cfsd/volume/data_loss.h"
 #include "common/array.h"
@@ -27,6 +28,7 @@ enum {
 	KEYS_PER_STEP = 1024,
 	RETRY_MS = 250,
 	GIVE_UP_MS = 10000, /* on a place that does not answer; a failover takes less */
+	SALVAGE_MS = 10000,
 };
 
 struct place_listing {
@@ -46,7 +48,7 @@ struct scrub_objects {
 	bool has_listed; /* for `sought` */
 	enum object_verb verb;
 	struct object_call *call;
-	uint64_t failing_ms, due_ms;
+	uint64_t began_ms, failing_ms, due_ms;
 
 	struct missing_objects known; /* at the start */
 	struct missing_objects returned; /* those of them that can be read again */
@@ -64,6 +66,7 @@ struct scrub_objects *scrub_objects_new(struct volume *v)
 	if (!so)
 		return NULL;
 	so->v = v;
+	so->began_ms = volume_now_ms(v);
 	so->next = *KEY_KIND(META_OBJECT);
 	so->found.read_errors = missing_load(store_view(v->store), &so->known) < 0;
 	return so;
@@ -291,14 +294,25 @@ static void update_record(const struct scrub_objects *so, bool notes_loss)
 		m.unlisted_bytes = MAX(m.unlisted_bytes, unlisted_bytes);
 	if (notes_loss && missing_bytes(&m) > known_bytes)
 		data_loss_note(v, LOSS_BLOCKS);
+	v->serving->objects.repack.must_salvage |= missing_bytes(&m) > known_bytes;
 	if (!was_empty || missing_bytes(&m))
 		commit_txn(v, missing_put(&m, &v->txn.meta));
+}
+
+/* The result shall not name the files that a salvage is about to save. */
+static bool awaits_salvage(const struct scrub_objects *so)
+{
+	const struct object_service *s = &so->v->serving->objects;
+
+	return so->known.nr && (s->repack.must_salvage || repack_is_busy(s)) &&
+	       volume_now_ms(so->v) < so->began_ms + SALVAGE_MS;
 }
 
 bool scrub_objects_step(struct scrub_objects *so, struct scrub_report *report)
 {
 	/* A newer primary may have deleted the objects that a former one misses. */
-	if (so->call || volume_now_ms(so->v) < so->due_ms || !volume_may_answer(so->v))
+	if (so->call || volume_now_ms(so->v) < so->due_ms || !volume_may_answer(so->v) ||
+	    awaits_salvage(so))
 		return false;
 	if (so->next.len) {
 		(so->next.b[0] == META_OBJECT ? check_catalog : check_rows)(so);

@@ -64,6 +64,7 @@ struct repack_job {
 	enum job_state state;
 	struct wire_object_part *parts; /* of the old objects, in the order of the new one */
 	size_t nr_parts;
+	bool is_salvage; /* It has one damaged object, and leaves the unreadable parts there. */
 	uint64_t used_s;
 	struct wire_object to;
 	struct fetched_parts fetched;
@@ -80,6 +81,7 @@ struct repacker {
 			uint64_t ino, off, end;
 		} *ranges; /* that have its rows */
 		size_t nr_ranges;
+		bool is_damaged;
 	} *objects;
 	size_t nr, next; /* Those before `next` have had their turn. */
 	struct repack_job jobs[REPACK_JOBS];
@@ -87,6 +89,7 @@ struct repacker {
 	/* The objects that the last pass has left, or that have become sparse since. 0: none. */
 	enum repack_need least_need;
 	uint64_t nr_sparse, nr_scanned;
+	bool must_salvage; /* Damage has been found since the last pass began. */
 	bool is_thinned; /* A record has made one sparse since the last tick. */
 	uint64_t thinned_ms, freed_ms, retry_at_ms;
 };

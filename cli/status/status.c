@@ -65,7 +65,7 @@ static int ask_disks(const struct cli_node *n, struct status *s, int *node_errs)
 
 		if (risk->fs && risk->remedy == REMEDY_WAIT &&
 		    disks_find_failed(s->disks, node_name_of(c, risk->other),
-				     config_fs_by_id(c, risk->fs)->name))
+				      config_fs_by_id(c, risk->fs)->name))
 			risk->remedy = REMEDY_DISK;
 	}
 	return s->disks ? 0 : -ENOMEM;

@@ -166,17 +166,20 @@ static void fetched(void *ctx, int status, struct wire_blob data)
 static bool is_read_in_order(const struct object_cache *cache, uint32_t fs,
 			     const struct wire_object_part *part)
 {
-	const struct cached_part *p = cache->parts;
+	const struct cached_part *p;
 	uint64_t other = 0;
 
+	/* If the whole object has failed, its damage may lie in another file. */
+	DL_FOREACH(cache->parts, p) {
+		if (!p->ino && p->fs == fs && object_is_same(&p->object, &part->object))
+			return false;
+	}
+	p = cache->parts;
 	for (unsigned i = 0; p && i < RECENT_PARTS && (!i || p != cache->parts); i++) {
 		p = p->prev;
 		if (p->fs != fs || !object_is_same(&p->object, &part->object) ||
 		    p->ino == part->ino)
 			continue;
-		/* The whole object has failed, and its damage may lie in another file. */
-		if (!p->ino)
-			return false;
 		if (other && other != p->ino)
 			return true;
 		other = p->ino;

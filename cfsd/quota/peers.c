@@ -140,11 +140,10 @@ int peers_call(struct volume *v, uint32_t fs, enum msg_type type, const void *re
 	return 0;
 }
 
-/* A connection whose other end has vanished would last for minutes. One that was idle looks silent, too, just after a call. */
+/* A connection whose other end has vanished would last for minutes. */
 static bool has_vanished(const struct peer *p)
 {
-	bool is_due = p->conn && rpc_conn_is_up(p->conn) && volume_now_ms(p->v) >= p->used_ms + CONNECT_MS;
-	uint32_t silence_ms = is_due ? rpc_conn_silence(p->conn) : 0;
+	uint32_t silence_ms = p->conn && rpc_conn_is_up(p->conn) ? rpc_conn_silence(p->conn) : 0;
 
 	return silence_ms >= CONNECT_MS && silence_ms != UINT32_MAX;
 }

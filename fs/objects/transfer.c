@@ -246,8 +246,7 @@ static void check_silence(void *ctx, int status, struct rpc_conn *conn)
 	struct transfer *t = ctx;
 	const uint64_t now_ms = uv_now(t->sender->timer.loop);
 
-	/* An idle connection looks silent just after a request. */
-	if (!status && !t->has_ended && now_ms >= t->pinged_ms + TICK_MS) {
+	if (!status && !t->has_ended) {
 		const uint32_t silence_ms = rpc_conn_silence(conn);
 
 		if (silence_ms >= TIME_BULK_SILENT_MS && silence_ms != UINT32_MAX) {

@@ -70,6 +70,8 @@ struct stream {
 	struct tcp_race *race;	 /* while it dials several addresses, and `handle` has no socket */
 	struct tcp_paths *paths; /* if it is set, it reads and writes in place of `handle` */
 	uint64_t nr_written, nr_read; /* bytes of `handle` since the handshake began */
+	uint64_t written_ms;	      /* when `handle` was last given bytes */
+	uint64_t busy_since_ms;	      /* when it was last given bytes after it had been idle */
 	char address[64];
 	char host[HOST_SIZE]; /* that has won the race */
 };

@@ -43,6 +43,13 @@ uint32_t tcp_silence_ms(int fd)
 	return info.tcpi_unacked ? info.tcpi_last_ack_recv : 0;
 }
 
+bool tcp_is_idle(int fd)
+{
+	int queued;
+
+	return ioctl(fd, SIOCOUTQ, &queued) == 0 && !queued;
+}
+
 bool tcp_sample(int fd, struct resend_sample *ret_sample)
 {
 	struct tcp_info info = { 0 };

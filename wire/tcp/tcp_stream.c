@@ -20,6 +20,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "common/clock.h"
 #include "wire/tcp/tcp_internal.h"
 #include "wire/tcp/tcp_pace.h"
 
@@ -32,6 +33,7 @@ enum {
 	KEEPALIVE_INTERVAL_S = 2,
 	KEEPALIVE_COUNT = 3,
 	USER_TIMEOUT_MS = 10000,
+	IDLE_MIN_MS = 20, /* a shorter pause between two writes is not worth a system call */
 	ANSWERS_MAX = 1 << 20, /* ciphertext that waits: more than a slice and TLS' own messages cannot come together */
 };
 
@@ -163,6 +165,16 @@ static int send_on_paths(struct stream *s)
 	return r;
 }
 
+/* The kernel counts silence from the last acknowledgement, even if none was due for seconds after that. */
+static void note_write(struct stream *s)
+{
+	const uint64_t now_ms = monotonic_ms();
+
+	if (!s->is_local && now_ms >= s->written_ms + IDLE_MIN_MS && tcp_is_idle(tcp_stream_socket(s)))
+		s->busy_since_ms = now_ms;
+	s->written_ms = now_ms;
+}
+
 /* 1: the kernel has taken all of `wire`; 0: it is full; or -errno. */
 static int send_wire(struct stream *s)
 {
@@ -173,6 +185,7 @@ static int send_wire(struct stream *s)
 	rdma_switchover_wrote(&s->switchover, s->wire.len);
 	if (s->paths)
 		return send_on_paths(s);
+	note_write(s);
 	s->nr_written += s->wire.len;
 	n = try_write(s, s->wire.buf, s->wire.len);
 	if (n < 0)
@@ -278,11 +291,18 @@ uint64_t tcp_stream_pace(struct stream *s)
 
 uint32_t tcp_stream_silence(const struct stream *s)
 {
+	uint32_t silence_ms;
+
 	if (s->is_local)
 		return 0;
 	if (tcp_rdma_is_active(s))
 		return tcp_rdma_silence(s);
-	return s->paths ? tcp_paths_silence(s) : tcp_silence_ms(tcp_stream_socket(s));
+	if (s->paths)
+		return tcp_paths_silence(s);
+	silence_ms = tcp_silence_ms(tcp_stream_socket(s));
+	if (silence_ms == UINT32_MAX)
+		return silence_ms;
+	return (uint32_t)MIN(silence_ms, monotonic_ms() - s->busy_since_ms);
 }
 
 /* ---- receiving ---- */

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "common/clock.h"
 #include "tests/unit/wire/rpc/rpc_fixture.h"
 #include "wire/rpc/rpc_internal.h"
 
@@ -280,6 +281,30 @@ Test(paths, a_dead_machine_is_silent)
 	ask(conn, 100);
 	run_for(&net, 1);
 	run_for(&net, 400);
+	cr_assert_geq(rpc_conn_silence(conn), 300);
+}
+
+Test(paths, the_idle_time_of_a_single_socket_is_no_silence)
+{
+	struct rpc_conn *conn;
+	uint64_t asked_ms;
+	uint32_t silence_ms;
+
+	net.server.rpc->self.other_hosts = NULL;
+	rpc_set_other_hosts(net.client.rpc, NULL, NULL);
+	conn = connect_to_first();
+	run_for(&net, 1000);
+	set_network(FIRST, false);
+	asked_ms = monotonic_ms();
+	ask(conn, 100);
+	run_for(&net, 1);
+	silence_ms = rpc_conn_silence(conn);
+	cr_assert_leq(silence_ms, monotonic_ms() - asked_ms);
+
+	/* A further request does not start the count again. */
+	run_for(&net, 400);
+	ask(conn, 100);
+	run_for(&net, 1);
 	cr_assert_geq(rpc_conn_silence(conn), 300);
 }
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Steps that change the classes of disks, and pack and code data."""
 import rules
-from lab import eventually, require
+from lab import eventually, note, require
 from steps_filesystems import set_settings
 from world import needs, step
 
@@ -50,8 +50,15 @@ def storage_code(w):
 def storage_lose_shards(w):
     """The cluster rebuilds a volume of shards, and no file loses anything."""
     rules.await_healthy(w)
-    name = w.pick(v["name"] for v in shard_volumes(w) if v.get("bytes") and not v["pending"])
-    w.lab.cfs(f"fs destroy --force --yes {name}")
+    volumes = {v["name"]: v for v in shard_volumes(w) if v.get("bytes") and not v["pending"]}
+    volume = volumes[w.pick(volumes)]
+    w.lab.refuses(f"fs destroy --force --yes {volume['name']}", "slot of a stripe set that works")
+    node, fs_id = volume["in_sync"][0], 10**9 + int(volume["name"].removeprefix(".data-"))
+    note(f"remove {volume['name']} from {node}")
+    w.lab.shell(f"kill $(pidof cfsd); flock /var/lib/cfs/cfsd.lock true; "
+                f"rm -r $(find {' '.join(w.model.storage(node))} -maxdepth 3 -path '*/fs/{fs_id}')", node=node)
+    w.lab.kill([node])
+    w.lab.start()
 
 
 @step(1.5, moves_data=True)

@@ -303,6 +303,6 @@ int fs_set(struct cli_node *n, const struct fs_args *a)
 		fs_wait_settled(n, c.before.id);
 	r = fs_data_wait(n, c.before.id, c.given[SET_COPIES]);
 	if (!r && (c.given[SET_STORAGE + STORAGE_CLASS] || c.given[SET_STORAGE + STORAGE_DATA_CLASS]))
-		r = fs_storage_await_classes(n, c.before.id);
+		r = fs_storage_await_classes(n, c.before.id, c.given_storage);
 	return r;
 }

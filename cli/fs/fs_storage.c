@@ -212,12 +212,21 @@ void fs_storage_tell(const struct config *c, const struct config_fs *fs, unsigne
 
 /* ---- waiting ---- */
 
-static bool is_of(const struct config_fs *replica, const void *ctx)
-{
-	const struct config_fs *fs = ctx;
+struct class_change {
+	const struct config_fs *fs;
+	unsigned given;
+};
 
-	return replica == fs || config_fs_spreads_to(fs, replica) ||
-	       (replica->stripe && fs->storage[STORAGE_CODE]);
+static bool is_affected(const struct config_fs *replica, const void *ctx)
+{
+	const struct class_change *change = ctx;
+	const struct config_fs *fs = change->fs;
+	const unsigned given = change->given;
+
+	if (replica == fs)
+		return IS_GIVEN(STORAGE_CLASS);
+	return IS_GIVEN(STORAGE_DATA_CLASS) && (config_fs_spreads_to(fs, replica) ||
+						(replica->stripe && fs->storage[STORAGE_CODE]));
 }
 
 static bool is_relocating(const struct config *c, const json_t *disks)
@@ -231,14 +240,16 @@ static bool is_relocating(const struct config *c, const json_t *disks)
 	return false;
 }
 
-int fs_storage_await_classes(struct cli_node *n, uint32_t id)
+int fs_storage_await_classes(struct cli_node *n, uint32_t id, unsigned given)
 {
 	uint64_t moved_ms = monotonic_ms();
 
 	for (size_t shown = 0;; poll(NULL, 0, LOOK_MS), fs_refresh(n)) {
 		const struct config_fs *fs = config_fs_by_id(n->config, id);
 		json_auto_t *disks = disks_ask(n, n->config, NULL);
-		const size_t nr = fs ? disks_count_misplaced(disks, n->config, is_of, fs) : 0;
+		const struct class_change change = { fs, given };
+		const size_t nr =
+			fs ? disks_count_misplaced(disks, n->config, is_affected, &change) : 0;
 
 		if (!nr)
 			return 0;

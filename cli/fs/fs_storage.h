@@ -14,8 +14,8 @@ bool fs_storage_parse_code(const char *text, uint64_t *ret_code);
 bool fs_storage_check(const struct config *c, const struct config_fs *after, unsigned given);
 int fs_storage_set(struct cli_node *n, const struct config_fs *after, unsigned given);
 void fs_storage_tell(const struct config *c, const struct config_fs *fs, unsigned given);
-/* Until the replicas of that filesystem and of its data lie on their classes. An exit status. */
-int fs_storage_await_classes(struct cli_node *n, uint32_t id);
+/* Waits until the replicas lie on the classes that GIVEN names. Returns an exit status. */
+int fs_storage_await_classes(struct cli_node *n, uint32_t id, unsigned given);
 
 void fs_storage_show(const struct config *c, const struct config_fs *fs,
 		     const struct data_report *data);

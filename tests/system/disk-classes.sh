@@ -52,3 +52,8 @@ stop_cfsd node1
 lab start node1
 await_health
 must_be "the disks of node1" "$(disks_say node1 "*[(d['class'], d['class_guessed']) for d in disks if d['node'] == 'node1']")" "('ssd', False) ('hdd', False)"
+
+step "a command waits only for the class that it sets"
+cfs disk set /run/slow class=ssd --node node1 >/dev/null
+eventually 30 "the replica of home on node1 lies on the wrong class" lies_on home ssd
+cfs fs set home data-class=ssd >/dev/null

@@ -75,10 +75,11 @@ bool follower_is_there(struct volume *v, const struct follower *f)
 	const struct config_node *n = config_node_by_id(v->svc->config, f->node);
 	const struct config_fs *fs = config_fs_by_id(v->svc->config, v->fs);
 	const struct file_service_host *h = &v->svc->host;
-	const uint32_t limit_ms = fs && (fs->is_data || fs->spread == SPREAD_ON) ? TIME_BULK_SILENT_MS : TIME_MEMBER_ANSWER_MS;
+	const bool is_bulk = fs && (fs->is_data || fs->spread == SPREAD_ON);
+	const uint32_t patience_ms = h->allowed_silence_ms ? h->allowed_silence_ms(h->ctx) : 0;
+	const uint32_t limit_ms = is_bulk ? TIME_BULK_SILENT_MS + patience_ms : MAX(TIME_MEMBER_ANSWER_MS, patience_ms);
 
-	return n && n->state == NODE_UP &&
-	       rpc_conn_silence(f->conn) < MAX(limit_ms, h->allowed_silence_ms ? h->allowed_silence_ms(h->ctx) : 0);
+	return n && n->state == NODE_UP && rpc_conn_silence(f->conn) < limit_ms;
 }
 
 void follower_log_late(struct volume *v, uint32_t node)

@@ -6,12 +6,17 @@
 #ifndef CFS_WIRE_TCP_INTERNAL_H
 #define CFS_WIRE_TCP_INTERNAL_H
 
+#include <netinet/tcp.h>
 #include <uv.h>
 
 #include "wire/buffer_queue.h"
 #include "wire/rdma/switchover.h"
 #include "wire/tls/tls_stream.h"
 #include "wire/transport.h"
+
+#ifndef TCP_RTO_MAX_MS
+#define TCP_RTO_MAX_MS 44 /* from Linux 6.15 on */
+#endif
 
 enum { TCP_RECEIVE_SIZE = 256 << 10 };
 

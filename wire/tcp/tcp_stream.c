@@ -33,6 +33,7 @@ enum {
 	KEEPALIVE_INTERVAL_S = 2,
 	KEEPALIVE_COUNT = 3,
 	USER_TIMEOUT_MS = 10000,
+	RETRANSMIT_MAX_MS = 1000, /* the least that the kernel accepts */
 	IDLE_MIN_MS = 20, /* a shorter pause between two writes is not worth a system call */
 	ANSWERS_MAX = 1 << 20, /* ciphertext that waits: more than a slice and TLS' own messages cannot come together */
 };
@@ -553,6 +554,7 @@ int tcp_stream_new_local(struct tcp *t, struct stream **ret_s)
 static void set_options(struct stream *s)
 {
 	const int idle = KEEPALIVE_IDLE_S, interval = KEEPALIVE_INTERVAL_S, count = KEEPALIVE_COUNT;
+	const int yes = 1, retransmit_max_ms = RETRANSMIT_MAX_MS;
 	const unsigned timeout = USER_TIMEOUT_MS;
 	int fd;
 
@@ -564,6 +566,9 @@ static void set_options(struct stream *s)
 	setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval, sizeof(interval));
 	setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &count, sizeof(count));
 	setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout, sizeof(timeout));
+	/* With pauses that double, three losses in a row on a full link would stall a connection for over 3 s. */
+	setsockopt(fd, IPPROTO_TCP, TCP_THIN_LINEAR_TIMEOUTS, &yes, sizeof(yes));
+	setsockopt(fd, IPPROTO_TCP, TCP_RTO_MAX_MS, &retransmit_max_ms, sizeof(retransmit_max_ms));
 }
 
 void tcp_stream_pause(struct stream *s)

@@ -11,6 +11,7 @@
 #include "common/clock.h"
 #include "tests/unit/wire/rpc/rpc_fixture.h"
 #include "wire/rpc/rpc_internal.h"
+#include "wire/tcp/tcp_internal.h"
 
 #define FIRST "127.0.0.2"
 #define SECOND "127.0.0.3"
@@ -284,15 +285,36 @@ Test(paths, a_dead_machine_is_silent)
 	cr_assert_geq(rpc_conn_silence(conn), 300);
 }
 
+static struct rpc_conn *connect_without_spare(void)
+{
+	net.server.rpc->self.other_hosts = NULL;
+	rpc_set_other_hosts(net.client.rpc, NULL, NULL);
+	return connect_to_first();
+}
+
+Test(paths, lost_packets_are_sent_again_every_second)
+{
+	struct rpc_conn *conn = connect_without_spare();
+	const int fd = tcp_stream_socket(conn->stream);
+	struct tcp_info info;
+	int max_ms;
+
+	if (getsockopt(fd, IPPROTO_TCP, TCP_RTO_MAX_MS, &max_ms, &(socklen_t){ sizeof(max_ms) }))
+		cr_skip_test("needs TCP_RTO_MAX_MS of Linux 6.15");
+	set_network(FIRST, false);
+	ask(conn, 100);
+	run_for(&net, 2500);
+	cr_assert_eq(getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){ sizeof(info) }), 0);
+	cr_assert_gt(info.tcpi_retransmits, 0);
+	cr_assert_leq(info.tcpi_rto, 1000000);
+}
+
 Test(paths, the_idle_time_of_a_single_socket_is_no_silence)
 {
-	struct rpc_conn *conn;
+	struct rpc_conn *conn = connect_without_spare();
 	uint64_t asked_ms;
 	uint32_t silence_ms;
 
-	net.server.rpc->self.other_hosts = NULL;
-	rpc_set_other_hosts(net.client.rpc, NULL, NULL);
-	conn = connect_to_first();
 	run_for(&net, 1000);
 	set_network(FIRST, false);
 	asked_ms = monotonic_ms();

@@ -177,7 +177,7 @@ void repack_tick(struct volume *v)
 		p->thinned_ms = volume_now_ms(v);
 	p->is_thinned = false;
 	p->need = current_need(v);
-	if (!repack_is_busy(s) && is_due(v, p, p->need)) {
+	if (!repacker_is_busy(p) && is_due(v, p, p->need)) {
 		forget_objects(p);
 		p->nr_scanned = p->nr_sparse = 0;
 		p->least_need = 0;
@@ -424,21 +424,11 @@ void repack_step(struct volume *v)
 
 /* ---- for others ---- */
 
-bool repack_is_busy(const struct object_service *s)
-{
-	const struct repacker *p = &s->repack;
-
-	for (size_t i = 0; i < REPACK_JOBS; i++)
-		if (p->jobs[i].state != JOB_FREE)
-			return true;
-	return p->catalog.next.len || p->rows.next.len || p->next < p->nr;
-}
-
 bool repack_may_free(const struct volume *v)
 {
 	const struct object_service *s = &v->serving->objects;
 
-	return repack_is_busy(s) ||
+	return repacker_is_busy(&s->repack) ||
 	       (s->repack.least_need && volume_now_ms(v) >= s->repack.retry_at_ms);
 }
 

@@ -13,7 +13,6 @@
 
 void repack_tick(struct volume *v);
 void repack_step(struct volume *v);
-bool repack_is_busy(const struct object_service *s);
 /* Would space come back if a writer waited for it? */
 bool repack_may_free(const struct volume *v);
 void repack_release(struct object_service *s);

@@ -190,7 +190,7 @@ bool spreading_is_busy(const struct volume *v)
 	const struct queued_chunk *next = s->mover.queue.first;
 
 	return mover_is_busy(s) || (next && !next->written_ms) || garbage_is_busy(v) ||
-	       relocation_is_busy(s) || repack_is_busy(s) || s->write_back.ino ||
+	       relocation_is_busy(s) || repacker_is_busy(&s->repack) || s->write_back.ino ||
 	       s->write_back.pass.next.len || data_account_leaving(&s->usage.account) ||
 	       s->sweep.place || packer_is_busy(v) || shard_fill_is_busy(v);
 }

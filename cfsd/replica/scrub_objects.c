@@ -12,7 +12,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "cfsd/objects/repack.h"
 #include "cfsd/volume/commit.h"
 #include "cfsd/volume/data_loss.h"
 #include "common/array.h"
@@ -304,7 +303,7 @@ static bool awaits_salvage(const struct scrub_objects *so)
 {
 	const struct object_service *s = &so->v->serving->objects;
 
-	return so->known.nr && (s->repack.must_salvage || repack_is_busy(s)) &&
+	return so->known.nr && (s->repack.must_salvage || repacker_is_busy(&s->repack)) &&
 	       volume_now_ms(so->v) < so->began_ms + SALVAGE_MS;
 }
 

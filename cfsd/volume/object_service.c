@@ -47,6 +47,14 @@ void object_service_note_change(struct object_service *s, const struct txn *txn,
 	}
 }
 
+bool repacker_is_busy(const struct repacker *p)
+{
+	for (size_t i = 0; i < REPACK_JOBS; i++)
+		if (p->jobs[i].state != JOB_FREE)
+			return true;
+	return p->catalog.next.len || p->rows.next.len || p->next < p->nr;
+}
+
 bool repacker_note(struct repacker *p, const struct catalog_entry *entry)
 {
 	const enum repack_need need = packing_repack_need(entry);

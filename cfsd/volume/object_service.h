@@ -234,6 +234,7 @@ struct object_service {
 void object_service_note_change(struct object_service *s, const struct txn *txn, uint64_t now_ms);
 /* META has been applied: notes the objects that it has made sparse, or garbage. */
 void object_service_note_garbage(struct object_service *s, const struct batch *meta);
+bool repacker_is_busy(const struct repacker *p);
 /* A later pass may repack this object. True: it is sparse enough for that. */
 bool repacker_note(struct repacker *p, const struct catalog_entry *entry);
 /*

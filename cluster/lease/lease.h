@@ -192,6 +192,7 @@ struct lease_event {
 	size_t nr_pos;
 	bool tells_history;
 	uint64_t config_version; /* the node's */
+	uint64_t connected_ms;	 /* when the connection began that the heartbeat came on */
 	uint64_t log_index;	 /* the last entry of the leader's log */
 	/* LEASE_TICK: who votes by the consensus' committed membership */
 	const uint32_t *voters;

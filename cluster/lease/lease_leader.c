@@ -219,11 +219,14 @@ static uint32_t heartbeat_period_ms(const struct lease_leader *l, const struct l
 	return l->times.heartbeat_ms;
 }
 
-/* A restart, a node that was dead and our own standstill say nothing about the links that replicas use. */
+/*
+ * A restart, a node that was dead and our own standstill say nothing about the links that replicas use. A quick restart shows
+ * only in its new connection.
+ */
 static void note_delay(struct lease_leader *l, const struct lease_event *ev, const struct config *c, struct lease_peer *p)
 {
-	if (p->nr_pos && !p->exited_ms && p->heard_ms > l->since_ms && lease_leader_alive(l, p->id, ev->now_ms) &&
-	    ev->now_ms > p->due_ms)
+	if (p->nr_pos && !p->exited_ms && p->heard_ms > l->since_ms && p->heard_ms >= ev->connected_ms &&
+	    lease_leader_alive(l, p->id, ev->now_ms) && ev->now_ms > p->due_ms)
 		patience_note(&l->patience, ev->now_ms - p->due_ms, ev->now_ms);
 	p->due_ms = ev->now_ms + heartbeat_period_ms(l, ev, c);
 }

@@ -517,6 +517,7 @@ static void serve_either(struct cluster *cl, struct rpc_conn *conn, struct rpc_r
 	if (!r && !is_plain)
 		r = lease_unpack_histories(&req->histories, pos, ev.nr_pos);
 	ev.pos = pos;
+	ev.connected_ms = cluster_now_ms() - rpc_conn_age_ms(conn);
 	if (!r && cl->lease_leader.leading)
 		answer(cl, ev, &out);
 	grants = calloc(out.nr_grants, LEASE_GRANT_LEN);

@@ -93,6 +93,11 @@ bool rpc_conn_machine_answers(const struct rpc_conn *conn)
 	return !conn->is_detour && rpc_conn_silence(conn) < RPC_PATIENCE_LOOK_MS;
 }
 
+uint64_t rpc_conn_age_ms(const struct rpc_conn *conn)
+{
+	return uv_now(conn->rpc->loop) - conn->created_ms;
+}
+
 bool rpc_due_goes_on(struct rpc_conn *conn, struct rpc_due *due)
 {
 	return uv_now(conn->rpc->loop) < due->patient_until_ms && rpc_conn_machine_answers(conn) &&

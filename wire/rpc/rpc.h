@@ -189,6 +189,7 @@ size_t rpc_conn_backlog(const struct rpc_conn *conn);
 uint32_t rpc_conn_silence(const struct rpc_conn *conn);
 /* It has acknowledged what was sent, so the way there is whole. On a detour that is never known. */
 bool rpc_conn_machine_answers(const struct rpc_conn *conn);
+uint64_t rpc_conn_age_ms(const struct rpc_conn *conn);
 
 /*
  * Sends a request (struct msg_<name>_req; encoded before return, so everything in it may go). DONE is called exactly

@@ -489,6 +489,7 @@ static struct rpc_conn *conn_new(struct rpc *rpc, bool dialled, uint32_t timeout
 	conn->rpc = rpc;
 	conn->ops = rpc->transport->ops;
 	conn->dialled = dialled;
+	conn->created_ms = uv_now(rpc->loop);
 	conn->peer.level = LEVEL_FIRST;
 	conn->setup.expired = setup_expired;
 	frame_parser_init(&conn->parser, RPC_NEW_FRAME_MAX);

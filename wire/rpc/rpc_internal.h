@@ -191,6 +191,7 @@ struct rpc_conn {
 	uint32_t note_len;
 	struct rpc_call *calls; /* uthash by id */
 	uint64_t next_id;
+	uint64_t created_ms;
 	struct rpc_req *reqs; /* unanswered */
 	unsigned nr_reqs;
 	size_t held_bytes;	/* their bodies */

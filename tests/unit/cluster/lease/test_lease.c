@@ -155,6 +155,17 @@ Test(lease, late_heartbeats_make_the_leader_wait_longer_for_a_while)
 	cr_assert_eq(wait_after_delay(2000, 1000), usual, "a node that was dead was not late");
 }
 
+Test(lease, a_node_that_restarts_quickly_was_not_late)
+{
+	_cleanup_bench_ struct bench b = { 0 };
+
+	setup(&b, 3);
+	run(&b, 1000, N1 | N2 | N3);
+	run(&b, 400, N1 | N2);
+	step(&b, &(struct lease_event){ LEASE_HEARTBEAT, .node = 3, .connected_ms = b.now - 10 });
+	cr_assert_eq(b.out.patience_ms, 0);
+}
+
 Test(lease, a_new_leader_is_as_patient_as_the_last)
 {
 	_cleanup_bench_ struct bench b = { 0 };

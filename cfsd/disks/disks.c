@@ -231,6 +231,18 @@ uint64_t disks_state_hang_ms(void *disks)
 	return ds ? hang_watch_waited_ms(&ds->state_watch) : 0;
 }
 
+uint64_t disks_replica_hang_ms(struct disks *ds, uint32_t fs)
+{
+	if (!ds)
+		return 0;
+	LOCK_SCOPE(&ds->lock);
+	const uint32_t disk = disk_table_disk_of(&ds->table, fs);
+
+	if (disk == DISK_OF_STATE)
+		return disks_state_hang_ms(ds);
+	return ds->health[disk].probe_ms ? monotonic_ms() - ds->health[disk].probe_ms : 0;
+}
+
 /* ---- opening and discarding a replica ---- */
 
 /* 1: the disk has a directory of FS. 0, or -ENODEV. It gives the lock up meanwhile. */

@@ -24,6 +24,8 @@ void disks_follow(struct disks *ds, const struct config *c);
 uint8_t disks_classes(struct disks *ds);
 /* How long the disk of the state directory has not answered; 0 for NULL. It never blocks. */
 uint64_t disks_state_hang_ms(void *disks);
+/* The same for the disk that has the replica of FS. */
+uint64_t disks_replica_hang_ms(struct disks *ds, uint32_t fs);
 
 /*
  * Before a replica is opened; a new one gets its disk. 1: it was reported as lost, so it must not

@@ -13,8 +13,10 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <utlist.h>
 
+#include "cfsd/disks/disks.h"
 #include "cfsd/store/intent_log.h"
 #include "cfsd/volume/disk_sync.h"
 #include "cfsd/volume/errand.h"
@@ -27,25 +29,27 @@
 #include "fs/inode/inode.h"
 
 /*
- * A member that takes longer than MEMBER_SYNC_MS is let go. But a busy hard disk can need that long, so the member may also
- * take a multiple of the time that the same sync takes here, up to MEMBER_SYNC_MAX_MS.
+ * A member that takes longer than MEMBER_SYNC_MS is let go. But a busy hard disk can need that long. So a slow member is asked
+ * about its disk, and has up to MEMBER_SYNC_MAX_MS while that disk answers.
  */
-enum { MEMBER_SYNC_MS = 20000, MEMBER_SYNC_FACTOR = 10, MEMBER_SYNC_MAX_MS = 120000 };
+enum { MEMBER_SYNC_SLOW_MS = 5000, MEMBER_SYNC_MS = 20000, MEMBER_SYNC_MAX_MS = 120000 };
 
 /* A program that goes on syncing has this long to make the next note durable itself. */
 enum { NOTE_GRACE_MS = 100 };
 
 enum asked { ASKED_NOT, ASKED, ASKED_DONE };
 
+struct sync_member {
+	uint32_t node;
+	enum asked state;
+	uint64_t asked_ms;
+};
+
 /* The `own` of a request in WAIT_DISKS. */
 struct sync_job {
 	bool begun, local_done;
-	uint64_t begun_ms, local_ms; /* when it began, and how long it took here */
 	bool retries; /* the request runs again afterwards */
-	struct {
-		uint32_t node;
-		enum asked state;
-	} members[CONFIG_MEMBERS_MAX];
+	struct sync_member members[CONFIG_MEMBERS_MAX];
 	size_t nr_members;
 };
 
@@ -82,15 +86,14 @@ static struct sync_job *job_of(const struct request *r)
 	return r->own;
 }
 
-static enum asked *member_state(struct sync_job *job, uint32_t node)
+static struct sync_member *job_member(struct sync_job *job, uint32_t node)
 {
 	for (size_t i = 0; i < job->nr_members; i++)
 		if (job->members[i].node == node)
-			return &job->members[i].state;
+			return &job->members[i];
 	assert(job->nr_members < CONFIG_MEMBERS_MAX);
-	job->members[job->nr_members].node = node;
-	job->members[job->nr_members].state = ASKED_NOT;
-	return &job->members[job->nr_members++].state;
+	job->members[job->nr_members] = (struct sync_member){ node, ASKED_NOT };
+	return &job->members[job->nr_members++];
 }
 
 /* The follower it was asked of. NULL: an answer on an earlier connection says nothing about what was sent on this one. */
@@ -109,28 +112,22 @@ static int ask_member(struct volume *v, uint64_t ino, uint64_t lsn, struct erran
 	if (!f)
 		return -ENOTCONN;
 	e.conn = f->conn;
-	e.timeout_ms = MEMBER_SYNC_MS;
 	return errand_call(v, MSG_repl_sync, &req, e);
 }
 
-static bool may_take_longer(const struct volume *v, const struct sync_job *job)
+static void lose_unsynced(struct volume *v, uint32_t node, const char *cause)
 {
-	const uint64_t waited_ms = volume_now_ms(v) - job->begun_ms;
-
-	return waited_ms < MEMBER_SYNC_MAX_MS && (!job->local_done || waited_ms < MEMBER_SYNC_FACTOR * job->local_ms);
+	log_warn("fs", "%s: node %u cannot make its copy durable: %s", v->name, node, cause);
+	follower_lose(v, node);
 }
 
 static void member_done(struct volume *v, const struct errand *e, int status, const void *rep)
 {
 	(void)rep;
 	/* A member that failed is waited for until it is dropped from the set, and asked anew if it comes back before. */
-	*member_state(e->r->own, e->node) = status < 0 ? ASKED_NOT : ASKED_DONE;
-	if (status == -ETIMEDOUT && may_take_longer(v, e->r->own)) {
-		volume_wake(v);
-	} else if (status < 0 && status != -ECONNRESET && status != -ECANCELED) {
-		log_warn("fs", "%s: node %u cannot make its copy durable: %s", v->name, e->node, strerror(-status));
-		follower_lose(v, e->node);
-	}
+	job_member(e->r->own, e->node)->state = status < 0 ? ASKED_NOT : ASKED_DONE;
+	if (status < 0 && status != -ECONNRESET && status != -ECANCELED)
+		lose_unsynced(v, e->node, strerror(-status));
 }
 
 /* Has every member that counts done it? Asks those that were not asked yet. */
@@ -140,15 +137,15 @@ static bool members_done(struct request *r)
 	bool all = true;
 
 	for (size_t i = 0; i < fs->nr_members; i++) {
-		struct errand e = { .done = member_done, .node = fs->members[i], .r = r };
-		enum asked *state;
+		struct errand e = { .done = member_done, .timeout_ms = MEMBER_SYNC_MAX_MS, .node = fs->members[i], .r = r };
+		struct sync_member *m;
 
 		if (!repl_waits_for(r->v->repl, e.node))
 			continue;
-		state = member_state(r->own, e.node);
-		if (*state == ASKED_NOT && ask_member(r->v, r->needs.syncs, r->lsn, e) == 0)
-			*state = ASKED;
-		all &= *state == ASKED_DONE;
+		m = job_member(r->own, e.node);
+		if (m->state == ASKED_NOT && ask_member(r->v, r->needs.syncs, r->lsn, e) == 0)
+			*m = (struct sync_member){ e.node, ASKED, volume_now_ms(r->v) };
+		all &= m->state == ASKED_DONE;
 	}
 	return all;
 }
@@ -186,7 +183,6 @@ static void local_done(void *ctx, int status)
 	if (!status && r->v->sync_failed)
 		status = -EIO;
 	job_of(r)->local_done = !status;
-	job_of(r)->local_ms = volume_now_ms(r->v) - job_of(r)->begun_ms;
 	if (!request_is_answered(r) && status < 0)
 		reply_now(r, failure(r->v, status));
 	request_unref(r);
@@ -277,7 +273,6 @@ bool sync_step(struct volume *v)
 	want_intent_log(v, r->needs.syncs);
 	r->refs++;
 	job_of(r)->begun = true;
-	job_of(r)->begun_ms = volume_now_ms(v);
 	/* sync_check() asks the members at the end of this turn, when they have been sent the record. */
 	volume_wake(v);
 	return true;
@@ -308,18 +303,52 @@ static void ping(struct volume *v, struct follower *f)
 	f->asked = errand_call(v, MSG_ping, &(struct msg_ping_req){ 0 }, e) == 0;
 }
 
+/* An older version does not know the question, so its disk is not known to answer. */
+static void disk_told(struct volume *v, const struct errand *e, int status, const void *rep)
+{
+	const struct msg_repl_disk_hang_rep *m = rep;
+	struct follower *f = still_there(v, e);
+
+	if (f)
+		f->is_asked_about_disk = false;
+	if (f && !status)
+		f->disk_works_ms = volume_now_ms(v) - MIN(m->hang_ms, volume_now_ms(v));
+}
+
+static void ask_about_disk(struct volume *v, struct follower *f)
+{
+	const struct msg_repl_disk_hang_req req = { v->fs, repl_epoch(v->repl) };
+	struct errand e = { .done = disk_told, .conn = f->conn, .timeout_ms = MEMBER_SYNC_MS, .node = f->node };
+
+	f->is_asked_about_disk = errand_call(v, MSG_repl_disk_hang, &req, e) == 0;
+}
+
+/* False: the member was let go, which may have ended requests. */
+static bool watch_member(struct volume *v, const struct sync_member *m)
+{
+	struct follower *f = m->state == ASKED ? follower_of(v, m->node) : NULL;
+	const uint64_t doubt_ms = f ? volume_now_ms(v) - MAX(m->asked_ms, f->disk_works_ms) : 0;
+
+	if (doubt_ms >= MEMBER_SYNC_MS) {
+		lose_unsynced(v, m->node, "its disk does not answer");
+		return false;
+	}
+	if (doubt_ms >= MEMBER_SYNC_SLOW_MS && !f->is_asked_about_disk)
+		ask_about_disk(v, f);
+	if (f && !f->asked)
+		ping(v, f);
+	return true;
+}
+
 void sync_tick(struct volume *v)
 {
 	sync_last_note(v);
 	for (const struct request *r = v->queues[WAIT_DISKS]; r; r = r->next) {
 		const struct sync_job *job = r->own;
 
-		for (size_t i = 0; i < job->nr_members; i++) {
-			struct follower *f = follower_of(v, job->members[i].node);
-
-			if (job->members[i].state == ASKED && f && !f->asked)
-				ping(v, f);
-		}
+		for (size_t i = 0; i < job->nr_members; i++)
+			if (!watch_member(v, &job->members[i]))
+				return;
 	}
 }
 
@@ -334,7 +363,7 @@ static void member_synced(struct volume *v, const struct errand *e, int status, 
 
 void sync_member(struct volume *v, uint32_t node, uint64_t lsn)
 {
-	int r = ask_member(v, 0, lsn, (struct errand){ .done = member_synced, .node = node });
+	int r = ask_member(v, 0, lsn, (struct errand){ .done = member_synced, .timeout_ms = MEMBER_SYNC_MS, .node = node });
 
 	if (r < 0)
 		volume_post(v, (struct repl_event){ .type = REPL_EV_SYNCED, .node = node, .status = r });
@@ -381,4 +410,10 @@ void sync_serve(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq, con
 		free(s);
 		rpc_reply(rq, r, NULL);
 	}
+}
+
+void sync_serve_disk_hang(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	(void)conn, (void)msg;
+	rpc_reply(rq, 0, &(struct msg_repl_disk_hang_rep){ disks_replica_hang_ms(v->svc->conf.disks, v->fs) });
 }

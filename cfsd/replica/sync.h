@@ -14,11 +14,12 @@ int sync_start_own(struct volume *v, uint64_t ino, void (*finish)(struct volume 
 bool sync_step(struct volume *v);
 /* Answers those that are through, and asks members that have come since. True: the pump has new work. */
 bool sync_check(struct volume *v);
-/* Lets members go that somebody waits for and that are silent, and syncs the note of the last fsync (rollback.h). */
+/* Lets members go that somebody waits for and that are silent or hang, and syncs the note of the last fsync (rollback.h). */
 void sync_tick(struct volume *v);
 /* A member that joins makes what it has durable; SYNCED tells the core. */
 void sync_member(struct volume *v, uint32_t node, uint64_t lsn);
 /* A member is asked to make its copy durable. */
 void sync_serve(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq, const void *msg);
+void sync_serve_disk_hang(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq, const void *msg);
 
 #endif

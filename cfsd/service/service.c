@@ -85,6 +85,7 @@ static const struct message_kind kinds[] = {
 	{ .type = MSG_repl_refuse, .handle = follower_refuses },
 	{ .type = MSG_repl_record, .handle = follow_record },
 	{ .type = MSG_repl_sync, .handle = sync_serve },
+	{ .type = MSG_repl_disk_hang, .handle = sync_serve_disk_hang },
 	{ .type = MSG_repl_next, .handle = move_io_next },
 };
 

@@ -122,6 +122,8 @@ struct follower {
 	uint64_t total;		/* the size of its disk; 0: unknown */
 	uint32_t disk;		/* the number of that disk on its node */
 	bool asked;		/* by a ping (sync.c) */
+	bool is_asked_about_disk;
+	uint64_t disk_works_ms; /* when its disk was last known to answer (sync.c) */
 };
 
 /* A member that left for want of room, and what was free here then. */

@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 PATIENCE_S = int(os.environ.get("CFS_MODEL_PATIENCE", 240))
+STOP_CFSD = "kill $(pidof cfsd); flock /var/lib/cfs/cfsd.lock true"
 
 
 class Failure(Exception):
@@ -117,7 +118,7 @@ class Lab:
     def shut_down(self):
         """Stops the whole cluster as docs/operations.md says."""
         note("stop all nodes")
-        for script in "cfs sync; umount -R /cluster", "kill $(pidof cfsd); flock /var/lib/cfs/cfsd.lock true":
+        for script in "cfs sync; umount -R /cluster", STOP_CFSD:
             in_parallel(lambda node: self.shell(script, node=node), self.nodes)
         self.kill(self.nodes)
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Steps that change the classes of disks, and pack and code data."""
 import rules
-from lab import eventually, note, require
+from lab import STOP_CFSD, eventually, note, require
 from steps_filesystems import set_settings
 from world import needs, step
 
@@ -55,7 +55,7 @@ def storage_lose_shards(w):
     w.lab.refuses(f"fs destroy --force --yes {volume['name']}", "slot of a stripe set that works")
     node, fs_id = volume["in_sync"][0], 10**9 + int(volume["name"].removeprefix(".data-"))
     note(f"remove {volume['name']} from {node}")
-    w.lab.shell(f"kill $(pidof cfsd); flock /var/lib/cfs/cfsd.lock true; "
+    w.lab.shell(f"{STOP_CFSD}; "
                 f"rm -r $(find {' '.join(w.model.storage(node))} -maxdepth 3 -path '*/fs/{fs_id}')", node=node)
     w.lab.kill([node])
     w.lab.start()

@@ -103,7 +103,7 @@ void fetch_store_missing(struct volume *v)
 	if (all.nr == nr_known)
 		return;
 	commit_txn(v, missing_put(&all, &v->txn.meta));
-	v->serving->objects.repack.must_salvage = true;
+	repacker_note_missing(&v->serving->objects.repack, &all);
 }
 
 /* An acknowledged loss must not come back with each read. */

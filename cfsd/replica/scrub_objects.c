@@ -293,7 +293,8 @@ static void update_record(const struct scrub_objects *so, bool notes_loss)
 		m.unlisted_bytes = MAX(m.unlisted_bytes, unlisted_bytes);
 	if (notes_loss && missing_bytes(&m) > known_bytes)
 		data_loss_note(v, LOSS_BLOCKS);
-	v->serving->objects.repack.must_salvage |= missing_bytes(&m) > known_bytes;
+	if (missing_bytes(&m) > known_bytes)
+		repacker_note_missing(&v->serving->objects.repack, &m);
 	if (!was_empty || missing_bytes(&m))
 		commit_txn(v, missing_put(&m, &v->txn.meta));
 }

@@ -4,8 +4,10 @@
 #include <errno.h>
 #include <sys/param.h>
 
+#include "cluster/config/config_stripe.h"
 #include "common/array.h"
 #include "fs/objects/catalog.h"
+#include "fs/objects/missing.h"
 
 enum { NEW_GARBAGE_MAX = 65536 };
 
@@ -45,6 +47,12 @@ void object_service_note_change(struct object_service *s, const struct txn *txn,
 		if (s->is_spreading)
 			queue_chunks(s, &e, now_ms);
 	}
+}
+
+void repacker_note_missing(struct repacker *p, const struct missing_objects *m)
+{
+	for (size_t i = 0; i < m->nr; i++)
+		p->must_salvage |= place_is_stripe(m->listed[i].place);
 }
 
 bool repacker_is_busy(const struct repacker *p)

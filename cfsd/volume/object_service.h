@@ -235,6 +235,8 @@ void object_service_note_change(struct object_service *s, const struct txn *txn,
 /* META has been applied: notes the objects that it has made sparse, or garbage. */
 void object_service_note_garbage(struct object_service *s, const struct batch *meta);
 bool repacker_is_busy(const struct repacker *p);
+/* The list M has grown. Only coded objects can be salvaged. */
+void repacker_note_missing(struct repacker *p, const struct missing_objects *m);
 /* A later pass may repack this object. True: it is sparse enough for that. */
 bool repacker_note(struct repacker *p, const struct catalog_entry *entry);
 /*

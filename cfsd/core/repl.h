@@ -141,6 +141,7 @@ struct repl_conf {
 	uint32_t self;	     /* node id */
 	uint32_t ack_ms;     /* 500: an in-sync member that has not acknowledged for so long, nor was heard, is dropped */
 	uint32_t slow_ms;    /* 5000: ... and so is one that was heard */
+	uint32_t bulk_slow_ms; /* 12000: the same if config_fs_is_bulk() */
 	uint32_t attach_ms;  /* 700: what a new server gives in-sync members to come */
 	uint32_t retry_ms;   /* 50: between attempts to change the configuration, or (growing) to attach */
 	uint32_t fresh_ms;   /* 100: for so long mounts may use what they know of us; before, a broken server names no other */

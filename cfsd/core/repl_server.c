@@ -342,7 +342,7 @@ static void watch(struct repl *r, uint64_t now_ms, struct repl_actions *out)
 		}
 		if (follows(p) && required(r, p) && p->acked < r->last.lsn && !p->deadline_ms) {
 			p->deadline_ms = now_ms + r->conf.ack_ms;
-			p->slow_until_ms = now_ms + r->conf.slow_ms;
+			p->slow_until_ms = now_ms + (config_fs_is_bulk(&r->fs) ? r->conf.bulk_slow_ms : r->conf.slow_ms);
 		}
 	}
 }

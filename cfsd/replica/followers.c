@@ -75,7 +75,7 @@ bool follower_is_there(struct volume *v, const struct follower *f)
 	const struct config_node *n = config_node_by_id(v->svc->config, f->node);
 	const struct config_fs *fs = config_fs_by_id(v->svc->config, v->fs);
 	const struct file_service_host *h = &v->svc->host;
-	const bool is_bulk = fs && (fs->is_data || fs->spread == SPREAD_ON);
+	const bool is_bulk = fs && config_fs_is_bulk(fs);
 	const uint32_t patience_ms = h->allowed_silence_ms ? h->allowed_silence_ms(h->ctx) : 0;
 	const uint32_t limit_ms = is_bulk ? TIME_BULK_SILENT_MS + patience_ms : MAX(TIME_MEMBER_ANSWER_MS, patience_ms);
 

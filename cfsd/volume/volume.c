@@ -334,7 +334,8 @@ int volume_new(struct file_service *svc, const struct config_fs *fs, uv_timer_cb
 {
 	struct move_conf mc = { .prepare_ms = 500, .recall_ms = TIME_REVOKE_MS, .fresh_ms = TIME_STALE_MS + TIME_LATE_MS, .drain_ms = 100 };
 	struct repl_conf rc = { .self = svc->conf.self, .ack_ms = TIME_MEMBER_ANSWER_MS, .slow_ms = TIME_MEMBER_SLOW_MS,
-				.attach_ms = TIME_ATTACH_MS, .retry_ms = 50, .fresh_ms = TIME_STALE_MS, .join_lag = 256 };
+				.bulk_slow_ms = TIME_BULK_SLOW_MS, .attach_ms = TIME_ATTACH_MS, .retry_ms = 50,
+				.fresh_ms = TIME_STALE_MS, .join_lag = 256 };
 	struct volume *v = calloc(1, sizeof(*v));
 	uint32_t flags;
 	int r = v ? 0 : -ENOMEM;

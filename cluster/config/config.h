@@ -270,6 +270,12 @@ const struct config_fs *config_fs_by_name(const struct config *c, const char *na
 const struct config_shared *config_shared_by_fs(const struct config *c, uint32_t fs);
 bool config_fs_in_sync(const struct config_fs *fs, uint32_t node);
 bool config_fs_is_member(const struct config_fs *fs, uint32_t node);
+
+/* Whether it shares its links and disks with spread data, which can fill them. */
+static inline bool config_fs_is_bulk(const struct config_fs *fs)
+{
+	return fs->is_data || fs->spread == SPREAD_ON;
+}
 /* Is the copy of that member about to go, because it was asked to or because its node shall have none? */
 bool config_fs_is_leaving(const struct config *c, const struct config_fs *fs, uint32_t node);
 /* Of a member, in one word: "serves", "in-sync", "copying", "behind" (there is no server to copy from) or "down". */

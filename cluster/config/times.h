@@ -40,6 +40,7 @@ enum {
 	TIME_MEMBER_ANSWER_MS = 500, /* a member that owes an answer is let go when its machine is silent for this long */
 	TIME_MEMBER_SLOW_MS = 5000,  /* or after this long, when only its daemon is */
 	TIME_BULK_SILENT_MS = 3000,  /* data volumes fill the links, so a connection to a node that is up may stall this long */
+	TIME_BULK_SLOW_MS = 12000,   /* they also fill the disks, so a daemon may stall this long; a mount waits 15 s for an object */
 	TIME_ATTACH_MS = 700,	     /* a new server waits this long for the in-sync members */
 
 	/* A server and its mounts. */

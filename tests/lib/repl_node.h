@@ -26,7 +26,7 @@ static inline struct wire_logpos at(uint64_t epoch, uint64_t lsn)
 static inline struct node *node_at(uint32_t self, struct wire_logpos pos, uint32_t flags)
 {
 	struct repl_conf conf = { .self = self, .ack_ms = 500, .slow_ms = 5000, .attach_ms = 700, .retry_ms = 50, .fresh_ms = 100,
-				  .join_lag = 2 };
+				  .bulk_slow_ms = 12000, .join_lag = 2 };
 	struct node *n = calloc(1, sizeof(*n));
 
 	cr_assert_eq(repl_log_new(8, 1 << 20, &n->log), 0);

@@ -122,6 +122,23 @@ Test(repl, slow_standby_is_given_time_while_its_machine_answers)
 	node_end(n);
 }
 
+Test(repl, a_backup_of_a_data_volume_may_stall_longer)
+{
+	struct node *n = server_ab();
+	struct config_fs fs = *repl_config(n->r);
+	const uint64_t began = n->now;
+
+	fs.is_data = true;
+	step(n, (struct repl_event){ .type = REPL_EV_CONFIG, .fs = &fs });
+	made(n);
+	while (!find(n, REPL_ACT_DROP, B) && n->now < began + 60000) {
+		step(n, (struct repl_event){ .type = REPL_EV_HEARD, .node = B });
+		tick(n, 100);
+	}
+	cr_assert_eq(n->now - began, 12000);
+	node_end(n);
+}
+
 Test(repl, slow_but_moving_standby_stays)
 {
 	struct node *n = server_ab();

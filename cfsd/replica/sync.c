@@ -42,7 +42,7 @@ enum asked { ASKED_NOT, ASKED, ASKED_DONE };
 struct sync_member {
 	uint32_t node;
 	enum asked state;
-	uint64_t asked_ms;
+	uint64_t asked_ms; /* by volume_patience_ms() */
 };
 
 /* The `own` of a request in WAIT_DISKS. */
@@ -144,7 +144,7 @@ static bool members_done(struct request *r)
 			continue;
 		m = job_member(r->own, e.node);
 		if (m->state == ASKED_NOT && ask_member(r->v, r->needs.syncs, r->lsn, e) == 0)
-			*m = (struct sync_member){ e.node, ASKED, volume_now_ms(r->v) };
+			*m = (struct sync_member){ e.node, ASKED, volume_patience_ms(r->v) };
 		all &= m->state == ASKED_DONE;
 	}
 	return all;
@@ -311,8 +311,8 @@ static void disk_told(struct volume *v, const struct errand *e, int status, cons
 
 	if (f)
 		f->is_asked_about_disk = false;
-	if (f && !status)
-		f->disk_works_ms = volume_now_ms(v) - MIN(m->hang_ms, volume_now_ms(v));
+	if (f && !status && v->serving)
+		f->disk_works_ms = volume_patience_ms(v) - MIN(m->hang_ms, volume_patience_ms(v));
 }
 
 static void ask_about_disk(struct volume *v, struct follower *f)
@@ -323,19 +323,23 @@ static void ask_about_disk(struct volume *v, struct follower *f)
 	f->is_asked_about_disk = errand_call(v, MSG_repl_disk_hang, &req, e) == 0;
 }
 
-/* False: the member was let go, which may have ended requests. */
+/* False: the member was let go, which may have ended requests. A stall of this node does not count against it. */
 static bool watch_member(struct volume *v, const struct sync_member *m)
 {
 	struct follower *f = m->state == ASKED ? follower_of(v, m->node) : NULL;
-	const uint64_t doubt_ms = f ? volume_now_ms(v) - MAX(m->asked_ms, f->disk_works_ms) : 0;
+	const uint64_t now_ms = volume_patience_ms(v);
+	uint64_t trusted_ms;
 
-	if (doubt_ms >= MEMBER_SYNC_MS) {
+	if (!f)
+		return true;
+	trusted_ms = MAX(m->asked_ms, f->disk_works_ms);
+	if (now_ms >= trusted_ms + MEMBER_SYNC_MS) {
 		lose_unsynced(v, m->node, "its disk does not answer");
 		return false;
 	}
-	if (doubt_ms >= MEMBER_SYNC_SLOW_MS && !f->is_asked_about_disk)
+	if (now_ms >= trusted_ms + MEMBER_SYNC_SLOW_MS && !f->is_asked_about_disk)
 		ask_about_disk(v, f);
-	if (f && !f->asked)
+	if (!f->asked)
 		ping(v, f);
 	return true;
 }

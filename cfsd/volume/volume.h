@@ -123,7 +123,7 @@ struct follower {
 	uint32_t disk;		/* the number of that disk on its node */
 	bool asked;		/* by a ping (sync.c) */
 	bool is_asked_about_disk;
-	uint64_t disk_works_ms; /* when its disk was last known to answer (sync.c) */
+	uint64_t disk_works_ms; /* when its disk was last known to answer, by volume_patience_ms() */
 };
 
 /* A member that left for want of room, and what was free here then. */

@@ -39,7 +39,7 @@ enum { NOTE_GRACE_MS = 100 };
 
 enum asked { ASKED_NOT, ASKED, ASKED_DONE };
 
-struct sync_member {
+struct asked_member {
 	uint32_t node;
 	enum asked state;
 	uint64_t asked_ms; /* by volume_patience_ms() */
@@ -49,7 +49,7 @@ struct sync_member {
 struct sync_job {
 	bool begun, local_done;
 	bool retries; /* the request runs again afterwards */
-	struct sync_member members[CONFIG_MEMBERS_MAX];
+	struct asked_member members[CONFIG_MEMBERS_MAX];
 	size_t nr_members;
 };
 
@@ -86,13 +86,13 @@ static struct sync_job *job_of(const struct request *r)
 	return r->own;
 }
 
-static struct sync_member *job_member(struct sync_job *job, uint32_t node)
+static struct asked_member *job_member(struct sync_job *job, uint32_t node)
 {
 	for (size_t i = 0; i < job->nr_members; i++)
 		if (job->members[i].node == node)
 			return &job->members[i];
 	assert(job->nr_members < CONFIG_MEMBERS_MAX);
-	job->members[job->nr_members] = (struct sync_member){ node, ASKED_NOT };
+	job->members[job->nr_members] = (struct asked_member){ node, ASKED_NOT };
 	return &job->members[job->nr_members++];
 }
 
@@ -138,13 +138,13 @@ static bool members_done(struct request *r)
 
 	for (size_t i = 0; i < fs->nr_members; i++) {
 		struct errand e = { .done = member_done, .timeout_ms = MEMBER_SYNC_MAX_MS, .node = fs->members[i], .r = r };
-		struct sync_member *m;
+		struct asked_member *m;
 
 		if (!repl_waits_for(r->v->repl, e.node))
 			continue;
 		m = job_member(r->own, e.node);
 		if (m->state == ASKED_NOT && ask_member(r->v, r->needs.syncs, r->lsn, e) == 0)
-			*m = (struct sync_member){ e.node, ASKED, volume_patience_ms(r->v) };
+			*m = (struct asked_member){ e.node, ASKED, volume_patience_ms(r->v) };
 		all &= m->state == ASKED_DONE;
 	}
 	return all;
@@ -324,7 +324,7 @@ static void ask_about_disk(struct volume *v, struct follower *f)
 }
 
 /* False: the member was let go, which may have ended requests. A stall of this node does not count against it. */
-static bool watch_member(struct volume *v, const struct sync_member *m)
+static bool watch_member(struct volume *v, const struct asked_member *m)
 {
 	struct follower *f = m->state == ASKED ? follower_of(v, m->node) : NULL;
 	const uint64_t now_ms = volume_patience_ms(v);

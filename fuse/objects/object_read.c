@@ -26,6 +26,7 @@ struct stream {
 	uint64_t ino, used;
 	uint64_t first, next; /* It has read these bytes in order. */
 	uint64_t size, change, ctime; /* of the file, when it had these parts */
+	uint64_t opening; /* of the session then; a power loss can change bytes but not `change` */
 	uint64_t asked_at; /* the offset of the read that has brought them */
 	struct wire_object_part *parts;
 	size_t nr_parts;
@@ -118,6 +119,7 @@ void object_read_learn(struct request *rq, const struct msg_read_rep *rep)
 	s->size = rep->size;
 	s->change = rep->change;
 	s->ctime = rep->ctime;
+	s->opening = rq->t->nr_openings;
 	s->asked_at = rq->msg.read.off;
 	s->nr_parts = 0;
 	wire_writer_release(&s->patches);
@@ -227,7 +229,8 @@ enum object_read_result object_read(struct request *rq, uint64_t change, uint64_
 
 	/* A sequential reader asks for more parts before it has used all. */
 	if (!s || !s->nr_parts || s->change != change || s->ctime != ctime ||
-	    rq->object_rounds >= ROUNDS_MAX || off > s->asked_at + 2 * (uint64_t)AHEAD_MAX)
+	    s->opening != rq->t->nr_openings || rq->object_rounds >= ROUNDS_MAX ||
+	    off > s->asked_at + 2 * (uint64_t)AHEAD_MAX)
 		return OBJECT_READ_UNKNOWN;
 	end = MIN(off + rq->msg.read.len, s->size);
 	if (cut_parts(s, off, end, &w)) {

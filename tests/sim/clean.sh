@@ -46,6 +46,8 @@ timeout 1200 "$sim" --seed 81 --scenario crossed
 timeout 1200 "$sim" --seed 877 --scenario crossed
 timeout 1200 "$sim" --seed 200
 timeout 1200 "$sim" --seed 672265864
+# A power loss takes a write's record and leaves its bytes, and a mount still has the older bytes as a patch.
+timeout 1200 "$sim" --seed 274 --scenario objects+bit-rot-blackout/contents
 # A read of several pages waits for a tier that is down.
 timeout 1200 "$sim" --seed 672266380
 # Two nodes lose power with records that the third, which is cut off, has not received.

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 
+#include "cfsd/replica/repair.h"
 #include "cfsd/volume/errand.h"
 #include "cfsd/volume/handover.h"
 #include "cfsd/volume/room_io.h"
@@ -57,6 +58,7 @@ static void attach_done(struct volume *v, const struct errand *e, int status, co
 	if (!status && ev.mode == REPL_MODE_TAIL) {
 		f->ack_pos = repl_position(v->repl);
 		f->told_free = 0;
+		repair_retry_all(v);
 	}
 	volume_post(v, ev);
 }
@@ -135,6 +137,8 @@ void follow_send_ack(struct volume *v)
 	v->following.ack_due = false;
 	/* The store takes a question for its space as a sign that some is about to be used, so it is asked only now. */
 	room_io_measure(v, &m.total, &m.free);
+	if (v->following.told_free == UINT64_MAX)
+		repair_retry_all(v);
 	v->following.told_free = m.free;
 	rpc_send(v->following.conn, MSG_repl_ack, &m);
 }

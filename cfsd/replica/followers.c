@@ -6,6 +6,7 @@
 
 #include "cfsd/replica/donors.h"
 #include "cfsd/replica/meta_check.h"
+#include "cfsd/replica/repair.h"
 #include "cfsd/volume/room_io.h"
 #include "cfsd/store/damage.h"
 #include "cfsd/store/store_copy.h"
@@ -160,7 +161,7 @@ void follower_accept(struct volume *v, const struct repl_action *a)
 	rpc_reply(f->attach, 0, &rep);
 	f->attach = NULL;
 	rollback_note_joined(v);
-	damage_retry_all(store_damage(v->store));
+	repair_retry_all(v);
 	f->copies = a->mode == REPL_MODE_COPY;
 	f->acked = f->copies ? 0 : a->pos.lsn;
 }
@@ -246,6 +247,8 @@ void follower_ack(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq, c
 	if (config_fs_in_sync(repl_config(v->repl), node))
 		rollback_confirm(v, m->pos);
 	f->acked = m->pos.lsn;
+	if (f->copies)
+		repair_retry_all(v);
 	f->copies = false;
 	f->free = m->free;
 	f->total = m->total;

@@ -360,6 +360,13 @@ static void *next_chunk(struct store *s, const struct heal_attempts **ret_attemp
 	return c;
 }
 
+void repair_retry_all(struct volume *v)
+{
+	if (v->store)
+		damage_retry_all(store_damage(v->store));
+	v->repairing.is_due = true;
+}
+
 void repair_tick(struct volume *v)
 {
 	undecided_tick(v);

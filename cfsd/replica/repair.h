@@ -17,6 +17,8 @@
 bool repair_holds_back(struct request *r);
 /* R has failed with EIO. Was that for a damaged block, and shall R wait for its repair? */
 bool repair_is_coming(struct request *r);
+/* Another replica can be asked now, or can now give blocks that have no checksum here. */
+void repair_retry_all(struct volume *v);
 void repair_tick(struct volume *v);
 /* A job of the pump. */
 bool repair_step(struct volume *v);

@@ -193,6 +193,19 @@ Test(repair, a_replica_that_returns_is_asked_at_once)
 	UNTIL(w, is_intact(1));
 }
 
+/* Its attempts fail until the primary has accepted it. */
+Test(repair, a_backup_that_returns_asks_at_once)
+{
+	set_up(2);
+	node_down(w, 2);
+	UNTIL(w, nr_in_sync(w) == 1);
+	node_up(w, 2);
+	UNTIL(w, store_of(2));
+	flip(2, AT);
+	postpone_repair(2);
+	UNTIL(w, is_intact(2));
+}
+
 Test(repair, bytes_without_a_checksum_must_match_ours)
 {
 	set_up(2);

@@ -59,6 +59,7 @@ static ssize_t read_file(struct replica_read *rd, bool may_not_wait)
 		return -ESTALE;
 	len = m->off < in.size ? (size_t)MIN(m->len, in.size - m->off) : 0;
 	store_damage(v->store)->undecided.ino = 0;
+	store_damage(v->store)->has_met_unchecked = false;
 	store_checksums(v->store)->is_nonblocking = may_not_wait;
 	store_checksums(v->store)->loaded = (struct loaded_bytes){ m->ino, m->off, rd->nr_loaded,
 								   rd->bytes };
@@ -71,6 +72,9 @@ static ssize_t read_file(struct replica_read *rd, bool may_not_wait)
 	/* An object was synced, so a block that fails its checksum is no unsynced write. */
 	if (!r && rd->is_object && store_damage(v->store)->undecided.ino)
 		return -EAGAIN;
+	/* The primary may have a checksum that this backup has lost. The mount asks it instead. */
+	if (!r && !rd->is_object && store_damage(v->store)->has_met_unchecked)
+		return -ENODATA;
 	return r < 0 ? r : (ssize_t)len;
 }
 

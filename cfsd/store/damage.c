@@ -221,6 +221,7 @@ void damage_note(struct damage *d, uint64_t ino, uint64_t block, enum block_stat
 	uint64_t bit = UINT64_C(1) << block % CHUNK_BLOCKS;
 	struct damaged_chunk *chunk;
 
+	d->has_met_unchecked |= state > BLOCK_EMPTY;
 	if (is_undecided)
 		d->undecided = id;
 	else if (state == BLOCK_UNCERTAIN)

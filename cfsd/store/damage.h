@@ -41,7 +41,9 @@ struct damage {
 	enum damage_doubt doubt;
 	struct chunk_id undecided; /* the last in which such a block was met; ino 0: none */
 	struct damaged_chunk *chunks; /* the one that has waited longest first */
+	bool has_new_chunk; /* since the repair last looked */
 	struct chunk_id refused; /* the last that has failed a read; ino 0: none */
+	bool has_met_unchecked; /* a read has returned bytes that no checksum confirms */
 	struct block_watch watches[NR_WATCHES];
 	struct chunk_id uncertain; /* the last that was logged as such */
 	/* Blocks that came from other replicas since this one was made. */

@@ -380,8 +380,10 @@ bool repair_step(struct volume *v)
 	uint64_t bad;
 	int r;
 
-	if (!rp->is_due || rp->is_busy || !source_is_trusted(v))
+	if (rp->is_busy || !source_is_trusted(v) ||
+	    !(rp->is_due || store_damage(v->store)->has_new_chunk))
 		return false;
+	store_damage(v->store)->has_new_chunk = false;
 	rp->is_due = store_damage(v->store)->chunks != NULL;
 	if (!rp->is_due || volume_catch_up(v) < 0)
 		return false;

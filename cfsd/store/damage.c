@@ -197,6 +197,7 @@ static struct damaged_chunk *add_chunk(struct damage *d, struct chunk_id id)
 	if (!chunk)
 		return NULL;
 	chunk->id = id;
+	d->has_new_chunk = true;
 	HASH_ADD(hh, d->chunks, id, sizeof(chunk->id), chunk);
 	if (HASH_COUNT(d->chunks) > CHUNKS_MAX)
 		damage_clear(d, d->chunks, UINT64_MAX);

@@ -6,6 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cfsd/replica/repair.h"
+#include "cfsd/replica/sources.h"
 #include "cfsd/store/damage.h"
 #include "cfsd/volume/volume.h"
 #include "common/log.h"
@@ -204,6 +206,49 @@ Test(repair, a_backup_that_returns_asks_at_once)
 	flip(2, AT);
 	postpone_repair(2);
 	UNTIL(w, is_intact(2));
+}
+
+/* A block that is changed while damaged is at risk until its repair. */
+Test(repair, new_damage_does_not_wait_for_the_next_tick)
+{
+	struct volume *v;
+	uint8_t byte;
+
+	set_up(2);
+	v = volume_find(w->nodes[2].svc, FS);
+	UNTIL(w, source_is_trusted(v) && !v->repairing.is_due);
+	flip(2, AT);
+	cr_assert_eq(store_read_checked(v->store, ino, &byte, 1, AT), -EIO);
+	cr_assert(repair_step(v));
+	UNTIL(w, is_intact(2));
+}
+
+/* Reads one byte from a backup, as a mount on that node does. Returns 0 or -errno. */
+static int read_from_backup(uint32_t node, uint64_t off)
+{
+	struct client *local = client_new(w, 100 + w->nr_clients);
+	const uint32_t server = w->config.fs[0].server;
+	struct msg_read_replica_rep rep;
+	struct inode in;
+
+	w->config.fs[0].server = node;
+	client_connect(local);
+	w->config.fs[0].server = server;
+	cr_assert_eq(inode_load(store_view(store_of(server)), ino, &in), 0);
+	return call(local, MSG_read_replica,
+		    &(struct msg_read_replica_req){ FS, ino, in.change, in.ctime, off, 1 }, &rep,
+		    sizeof(rep));
+}
+
+/* A power loss can take a checksum that a scrub has assigned, while the primary keeps its own. */
+Test(repair, a_backup_serves_no_block_without_a_checksum)
+{
+	set_up(2);
+	cr_assert_eq(read_from_backup(2, AT), 0);
+	drop_checksums(2);
+	flip(2, AT);
+	cr_assert_eq(read_from_backup(2, AT), -ENODATA);
+	cr_assert_eq(read_at(AT, 1), 1);
 }
 
 Test(repair, bytes_without_a_checksum_must_match_ours)

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cfsd/core/pace.h"
+#include "cfsd/replica/repair.h"
 #include "cfsd/replica/sync.h"
 #include "cfsd/volume/commit.h"
 #include "cfsd/volume/errand.h"
@@ -211,9 +212,14 @@ int job_stamp(struct volume *v, uint64_t ino)
 	return 0;
 }
 
+int job_commit_txn(struct volume *v, int built)
+{
+	return commit_unchanged(v, built >= 0 && repair_holds_back_job(v) ? -EIO : built);
+}
+
 int job_commit(struct volume *v, struct map_edit *e, int built)
 {
-	return commit_unchanged(v, built < 0 ? built : map_edit_finish(e, &v->txn.meta));
+	return job_commit_txn(v, built < 0 ? built : map_edit_finish(e, &v->txn.meta));
 }
 
 void job_discard(struct volume *v, const struct wire_object *o)

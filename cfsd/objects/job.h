@@ -41,6 +41,8 @@ bool job_is_durable(struct volume *v, uint64_t lsn);
 bool job_may_replace_blocks(const struct volume *v);
 /* Adds a new stamp for the file to v->txn, or a resync would keep its old backing file. */
 int job_stamp(struct volume *v, uint64_t ino);
+/* Commits v->txn, unless BUILT is an error. -EIO: a block that it changes needs a repair first. */
+int job_commit_txn(struct volume *v, int built);
 /* Commits E with what is in v->txn, unless BUILT is an error. */
 int job_commit(struct volume *v, struct map_edit *e, int built);
 /* O may have been stored, and will never be referenced. */

@@ -145,7 +145,7 @@ static int commit_move(struct volume *v, const struct mover_job *job)
 			      job->packing.parts[i].len);
 	if (!r)
 		r = packing_write_parts(&job->packing, &job->object, &v->txn.parts);
-	return commit_unchanged(v, r < 0 ? r : commit_translate(v));
+	return job_commit_txn(v, r < 0 ? r : commit_translate(v));
 }
 
 static void finish_put(struct volume *v, struct mover_job *job)
@@ -158,6 +158,11 @@ static void finish_put(struct volume *v, struct mover_job *job)
 	} else if (job_may_replace_blocks(v)) {
 		r = commit_move(v, job);
 		s->mover.moved_ms = volume_now_ms(v);
+		/* The chunk waits as if it could not be read. */
+		if (r == -EIO) {
+			job_discard(v, &job->object);
+			job->state = JOB_READING;
+		}
 	} else {
 		return;
 	}

@@ -234,6 +234,8 @@ static void finish_put(struct volume *v, struct pack_job *job)
 	} else if (job_may_replace_blocks(v)) {
 		r = commit_job(v, job);
 		s->mover.moved_ms = volume_now_ms(v);
+		if (r == -EIO)
+			job_discard(v, &job->object);
 	} else {
 		return;
 	}

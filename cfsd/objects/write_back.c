@@ -9,7 +9,6 @@
 #include "cfsd/objects/job.h"
 #include "cfsd/replica/sync.h"
 #include "cfsd/replica/undecided.h"
-#include "cfsd/volume/commit.h"
 #include "cfsd/volume/room_io.h"
 #include "common/array.h"
 #include "common/bytes.h"
@@ -101,7 +100,7 @@ static int write_rows(struct volume *v, uint64_t ino)
 		r = check_room(v) ?: job_stamp(v, ino);
 	if (!r && w->pass.next.b[0] == META_MAP_ROW)
 		job_count(v, v->txn.extents.len);
-	r = commit_unchanged(v, r);
+	r = job_commit_txn(v, r);
 	w->rows.nr = 0;
 	/* A write into a part of a damaged block stays unreadable. */
 	for (size_t i = 0; !r && i < nr; i++)

@@ -77,6 +77,17 @@ bool repair_holds_back(struct request *r)
 	       repair_is_coming(r) || (c && !c->attempts.is_lost);
 }
 
+bool repair_holds_back_job(struct volume *v)
+{
+	struct damage *d = store_damage(v->store);
+	const struct damaged_chunk *c;
+
+	d->refused.ino = 0;
+	check_edges(v->store, &v->txn);
+	c = damage_of(v, d->refused);
+	return c && !c->attempts.is_lost;
+}
+
 static bool is_worth_deciding(struct request *r, const struct damaged_chunk *c, bool *ret_is_urgent)
 {
 	uint64_t now = volume_now_ms(r->v);

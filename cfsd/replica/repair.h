@@ -15,6 +15,8 @@
  * out of sync, or that loses power. While all are in sync, it looks only if damage is known.
  */
 bool repair_holds_back(struct request *r);
+/* The same for the changes of a background job. It always looks, because no program waits. */
+bool repair_holds_back_job(struct volume *v);
 /* R has failed with EIO. Was that for a damaged block, and shall R wait for its repair? */
 bool repair_is_coming(struct request *r);
 /* Another replica can be asked now, or can now give blocks that have no checksum here. */

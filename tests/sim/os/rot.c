@@ -343,3 +343,9 @@ bool __wrap_repair_holds_back(struct request *r)
 {
 	return !breaks_on(UNDECIDED_SERVED) && __real_repair_holds_back(r);
 }
+
+WRAPS(repair_holds_back_job);
+bool __wrap_repair_holds_back_job(struct volume *v)
+{
+	return !breaks_on(JOB_IGNORES_DAMAGE) && __real_repair_holds_back_job(v);
+}

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cfsd/repair/block_transfer.h"
+#include "cfsd/replica/undecided.h"
 #include "cfsd/store/damage.h"
 #include "cfsd/volume/volume.h"
 #include "common/bytes.h"
@@ -353,6 +354,25 @@ int __wrap_transfer_replace_block(struct store *s, uint64_t ino, uint64_t block,
 	if (is_undecided && is_judged(s))
 		note_decision(s, ino, block, bytes);
 	return __real_transfer_replace_block(s, ino, block, bytes, len, sum);
+}
+
+WRAPS(undecided_keep);
+int __wrap_undecided_keep(struct volume *v, const struct damaged_chunk *c, const struct source_round *round)
+{
+	const int r = __real_undecided_keep(v, c, round);
+	uint8_t bytes[BLOCK_SIZE];
+
+	for (uint64_t i = 0; r > 0 && is_judged(v->store) && i < CHUNK_BLOCKS; i++) {
+		const uint64_t block = c->id.chunk * CHUNK_BLOCKS + i;
+		bool is_kept;
+
+		os_self->is_watched = true;
+		is_kept = c->undecided >> i & 1 && checksums_read_raw(store_checksums(v->store), c->id.ino, block, 1, bytes) >= 0;
+		os_self->is_watched = false;
+		if (is_kept)
+			note_decision(v->store, c->id.ino, block, bytes);
+	}
+	return r;
 }
 
 /* ---- the end ---- */

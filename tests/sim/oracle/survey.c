@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "cfsd/store/damage.h"
 #include "fs/ops/content.h"
 #include "fs/inode/dentry.h"
 #include "fs/inode/inode.h"
@@ -65,6 +66,18 @@ static int miscounted(void *sim, enum quota_type type, uint32_t id, const struct
 	return -EBADMSG;
 }
 
+/* No program can read an undecided block, so rot in it counts only if the primary keeps the block. */
+static void hide_undecided_rot(struct store *s, struct model_inode *found, const struct model_inode *before)
+{
+	for (unsigned i = 0; i < found->size; i++) {
+		const unsigned block = i / PAGE_CELLS;
+		const struct damaged_chunk *c = damage_find(store_damage(s), (struct chunk_id){ found->ino, block / CHUNK_BLOCKS });
+
+		if (found->cells[i] == CELL_GARBAGE && c && c->undecided >> block % CHUNK_BLOCKS & 1)
+			found->cells[i] = before->cells[i];
+	}
+}
+
 const struct model *survey_recovered(struct sim *sim, uint32_t node, struct store *s, const struct model *m, bool may_rot)
 {
 	const struct fs_view view = objects_view(s);
@@ -76,6 +89,8 @@ const struct model *survey_recovered(struct sim *sim, uint32_t node, struct stor
 
 		if (wrong)
 			sim_fail(sim, "inode %" PRIu64 " %s on node%u", in->ino, wrong, node);
+		else if (may_rot && !in->is_dir)
+			hide_undecided_rot(s, model_edit(found, in->ino), in);
 	}
 	if (recount(store_view(s), miscounted, sim) < 0)
 		sim_fail(sim, "the quotas of node%u cannot be checked", node);

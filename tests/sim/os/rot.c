@@ -15,6 +15,7 @@
 #include "cfsd/replica/repair.h"
 #include "cfsd/replica/resync_prepare.h"
 #include "cfsd/store/checksum.h"
+#include "cfsd/store/damage.h"
 #include "cfsd/store/dirty.h"
 #include "cfsd/store/intent_file.h"
 #include "fs/inode/inode.h"
@@ -38,6 +39,7 @@ struct rot {
 	enum { STORM, LAST_STOPPED, LAST_STARTED, LAST_CLEAN } phase;
 	struct disk_file *files[FILES_MAX];
 	size_t nr_files;
+	unsigned exposed; /* a bit for each node that has changed a damaged block */
 	struct node *dark; /* of an outage, until it begins its resync */
 };
 
@@ -167,6 +169,30 @@ void rot_after_recovery(struct node *n, const struct wire_logpos *survived)
 
 		damage_file(n, rot->files[i], n->run->nodes[other], survived[other + 1].lsn);
 	}
+}
+
+WRAPS(checksum_row_save);
+int __wrap_checksum_row_save(const struct checksums *c, const struct checksum_row *row,
+			     struct batch *b)
+{
+	for (size_t i = 0; rot && i < CHUNK_BLOCKS; i++)
+		if (row->sums[i] == CHECKSUM_BAD)
+			rot->exposed |= 1U << os_self->node_id;
+	return __real_checksum_row_save(c, row, b);
+}
+
+WRAPS(repair_step);
+bool __wrap_repair_step(struct volume *v)
+{
+	if (rot && v->fs == SIM_FS && v->store && !store_damage(v->store)->chunks &&
+	    !v->repairing.is_busy)
+		rot->exposed &= ~(1U << os_self->node_id);
+	return __real_repair_step(v);
+}
+
+bool rot_exposes_block(void)
+{
+	return rot && rot->exposed;
 }
 
 static void begin_outage(void *arg)

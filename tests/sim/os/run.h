@@ -253,6 +253,8 @@ void rot_after_recovery(struct node *n, const struct wire_logpos *survived);
 bool rot_strikes(const struct node *n);
 struct node *rot_some_node(struct run *r);
 void rot_flip_bit(struct run *r);
+/* Has a node changed a part of a damaged block, and not yet synced the block's repair? */
+bool rot_exposes_block(void);
 /* A scrub after the storm has left no damage, or no disk rots in this seed. */
 bool rot_is_through(void);
 

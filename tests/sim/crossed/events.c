@@ -117,6 +117,17 @@ static void resync(struct stage *s)
 	disk_faults_strike(s, TIMING_END);
 }
 
+/* Of some data volume. If its disk were emptied, that volume would wait for an administrator. */
+static bool is_last_in_sync(const struct stage *s, uint32_t id)
+{
+	const struct config *c = s->run->config;
+
+	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++)
+		if (!fs->stripe && fs->nr_in_sync == 1 && fs->in_sync[0] == id)
+			return true;
+	return false;
+}
+
 /*
  * A node is down for longer than the cluster waits. Of two replicas, its own is rebuilt on the
  * third node. Of three, it returns with a new disk. A single replica can only be waited for.
@@ -131,7 +142,7 @@ static void rebuild(struct stage *s)
 	stage_work(s, some_actions(s));
 	disk_faults_strike(s, TIMING_MIDDLE);
 	if (s->plan->replicas == SIM_NODES && !s->w->procs[id].up &&
-	    !(s->tally->in_sync & NODE_BIT(id))) {
+	    !(s->tally->in_sync & NODE_BIT(id)) && !is_last_in_sync(s, id)) {
 		world_log(s->w, id, "disk: fs/ is empty");
 		restore_wipe(stage_node(s, id)->disk, "fs");
 		durable_forget(stage_node(s, id)->dir, id, false);

@@ -36,7 +36,8 @@ static uint8_t block[BLOCK];
 const char *__tsan_default_suppressions(void);
 const char *__tsan_default_suppressions(void)
 {
-	return "race:libleveldb.so\n";
+	/* LevelDB reads them through our comparator, and that stack shows no frame of the library. */
+	return "race:libleveldb.so\nrace:^Compare$\n";
 }
 
 static void check_size(const struct caller *c, uint64_t size)

@@ -60,32 +60,34 @@ static void check_edges(struct store *s, const struct txn *txn)
 	}
 }
 
+/* Has a read met a damaged block that another replica may still have? */
+static bool may_repair_refused(struct volume *v)
+{
+	const struct damaged_chunk *c = damage_of(v, store_damage(v->store)->refused);
+
+	return c && !c->attempts.is_lost;
+}
+
 bool repair_holds_back(struct request *r)
 {
 	struct volume *v = r->v;
 	const struct config_fs *fs = repl_config(v->repl);
 	const bool are_all_in_sync = fs->nr_in_sync == fs->nr_members;
-	const struct damaged_chunk *c;
 
 	if (are_all_in_sync && !store_damage(v->store)->chunks)
 		return false;
 	check_edges(v->store, &v->txn);
 	if (are_all_in_sync)
 		return repair_is_coming(r);
-	c = damage_of(v, store_damage(v->store)->refused);
 	return (undecided_may_exist(v) && store_damage(v->store)->undecided.ino) ||
-	       repair_is_coming(r) || (c && !c->attempts.is_lost);
+	       repair_is_coming(r) || may_repair_refused(v);
 }
 
 bool repair_holds_back_job(struct volume *v)
 {
-	struct damage *d = store_damage(v->store);
-	const struct damaged_chunk *c;
-
-	d->refused.ino = 0;
+	store_damage(v->store)->refused.ino = 0;
 	check_edges(v->store, &v->txn);
-	c = damage_of(v, d->refused);
-	return c && !c->attempts.is_lost;
+	return may_repair_refused(v);
 }
 
 static bool is_worth_deciding(struct request *r, const struct damaged_chunk *c, bool *ret_is_urgent)

@@ -6,7 +6,7 @@
 
 CLEANFILES =
 BUILT_SOURCES =
-EXTRA_DIST = .clang-format .editorconfig README.md docs mkdocs.yml install-deps try
+EXTRA_DIST = .clang-format .editorconfig NEWS README.md docs mkdocs.yml install-deps try
 bin_PROGRAMS =
 sbin_PROGRAMS =
 helperexec_PROGRAMS =

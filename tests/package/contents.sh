@@ -21,7 +21,7 @@ for file in /libexec/cfs/criu /systemd/system/cfsd.service /systemd/system/cfs-j
 	/libexec/cfs/openssi/onnode /share/cfs/openssi.sh /share/cfs/grafana-dashboard.json /man1/cfs-top.1.gz \
 	/libcfs-shm.so.1 /libcfs-shm.so /pkgconfig/cfs-shm.pc /include/cfs-shm.h /man3/libcfs-shm.3.gz \
 	/bash-completion/completions/cfs /zsh/vendor-completions/_cfs /fish/vendor_completions.d/cfs.fish \
-	/doc/cfs/copyright /doc/cfs/docs/install.md /doc/cfs/bundled-versions; do
+	/doc/cfs/copyright /doc/cfs/NEWS /doc/cfs/docs/install.md /doc/cfs/bundled-versions; do
 	grep -q "$file\$" <<<"$files" || fail "the .deb lacks $file"
 done
 ! grep -E '^/(var|opt|cluster|usr/local)/' <<<"$files" || fail "the .deb owns paths that are not its own"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
-# Interfaces of the first release, and the ways to its behaviour that docs/upgrading.md gives.
+# Interfaces of the first release, and the ways to its behaviour that NEWS gives.
 . "$(dirname "$0")/../lib/functions.sh"
 requires_lab
 trap lab_cleanup EXIT

@@ -45,6 +45,7 @@ nav:
       - Installation: install.md
       - Your first cluster: first-cluster.md
       - Operations: operations.md
+      - Backups and recovery: backups.md
       - Emptying a node: draining.md
       - Large clusters: scaling.md
       - arm64: arm64.md

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
-# The commands of docs/operations.md for backing up, restoring and replacing a node.
+# The commands of docs/backups.md and docs/operations.md for backing up, restoring and replacing a node.
 # shellcheck source=tests/package/functions.sh
 . "$(dirname "$0")/functions.sh"
 requires_packaging

@@ -14,7 +14,7 @@ requires_program python3
 requires_program curl
 trap lab_cleanup EXIT
 
-[[ $# -gt 0 ]] || set -- README.md docs/{restarts,draining,batches,use-cases,processes,jobs,disks,spreading,docker,kubernetes,proxmox,operations}.md
+[[ $# -gt 0 ]] || set -- README.md docs/{restarts,draining,batches,use-cases,processes,jobs,disks,spreading,docker,kubernetes,proxmox,backups}.md
 
 mount_spare_disk() # NODE
 {
@@ -63,7 +63,7 @@ spreads_to_node2()
 back_up_and_lose_all_nodes()
 {
 	local command
-	command=$(grep '^flock .* mnt/disk2$' "$CFS_SRCDIR/docs/operations.md")
+	command=$(grep '^flock .* mnt/disk2$' "$CFS_SRCDIR/docs/backups.md")
 	for node in node1 node2 node3; do lab kill $node; done
 	for node in node1 node2 node3; do
 		on $node sh -ec "umount -lq /cluster || true; mkdir /mnt/backup; ${command/node2/$node}"
@@ -76,7 +76,7 @@ test_disaster_recovery()
 {
 	build_cluster_for_disaster
 	back_up_and_lose_all_nodes
-	run_examples docs/operations.md
+	run_examples docs/backups.md
 	on node1 sh -ec 'cmp /cluster/cold /tmp/cold; for file in /cluster/wide/*; do cmp "$file" /tmp/spread; done'
 	must_be "the tier's state" "$(tier_says 't["state"]')" ok
 }
@@ -86,7 +86,7 @@ for page; do
 	eventually 10 "three replicas are in sync" copies_in_sync node1 3
 	step "$page"
 	[[ $page != docs/disks.md ]] || mount_spare_disk node1
-	if [[ $page != docs/operations.md ]]; then
+	if [[ $page != docs/backups.md ]]; then
 		run_examples "$page"
 	elif [[ -x $MINIO ]]; then
 		test_disaster_recovery

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
 # The manual's commands for backup and restore give back every attribute of every entry, in any
-# order of the archives. The commands are read from docs/operations.md.
+# order of the archives. The commands are read from docs/backups.md.
 . "$(dirname "$0")/../lib/functions.sh"
 requires_lab
 requires_program python3
@@ -14,7 +14,7 @@ tree() { on node1 python3 - "$@" <"$CFS_SRCDIR/tests/lib/odd_tree.py"; }
 # The command of the manual that matches PATTERN, for a tree in DIR and archives in $backup.
 manual() # PATTERN DIR
 {
-	sed -n '/^### Files/,/^### A state/p' "$CFS_SRCDIR/docs/operations.md" |
+	sed -n '/^## Files/,/^## A state/p' "$CFS_SRCDIR/docs/backups.md" |
 		sed -e ':a' -e '/\\$/{N; s/\\\n//; ba}' | grep -m 1 -- "$1" |
 		sed "s| /cluster| $2|; s|/backup/|$backup/|" || fail "the manual has no command $1"
 }

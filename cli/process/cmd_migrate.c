@@ -78,7 +78,7 @@ static void print_warnings(const char *pid, const char *outcome, const char *war
 
 /* ---- the outcome of a dry run ---- */
 
-/* A summary of A PROCESS AFTER A MOVE in cfs-proc(5). */
+/* A summary of A PROCESS AFTER A MOVE in cfs-move(7). */
 static const struct difference {
 	const char *kind; /* of the dependency that brings it; NULL: any move does */
 	const char *text;
@@ -118,7 +118,7 @@ static void print_dry_run(const char *pid, const char *node, const struct move_w
 		printf("  will depend on %s: %s%s%s\n", field_text(one, "node"),
 		       field_text(one, "kind"), *field_text(one, "detail") ? ", " : "",
 		       field_text(one, "detail"));
-	puts("  these differences may apply (see A PROCESS AFTER A MOVE in cfs-proc(5)):");
+	puts("  these differences may apply (see A PROCESS AFTER A MOVE in cfs-move(7)):");
 	for (i = 0; i < ARRAY_LEN(differences); i++)
 		if (may_apply(&differences[i], w->depends))
 			printf("    %s\n", differences[i].text);

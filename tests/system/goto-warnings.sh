@@ -80,7 +80,7 @@ done
 step "a dry run lists the differences that may apply"
 start_driven steered
 said=$(on node1 cfs migrate --dry-run "$pid" node2)
-[[ $said == *"cfs-proc(5)"*killall*"device numbers"* && $said != *MPTCP* && $said != *SIGTTIN* ]] ||
+[[ $said == *"cfs-move(7)"*killall*"device numbers"* && $said != *MPTCP* && $said != *SIGTTIN* ]] ||
 	fail "the dry run says: $said"
 does 'first, second = (socket.create_server(("127.0.0.1", 7000), reuse_port=True) for _ in range(2))'
 said=$(on node1 cfs migrate --dry-run "$pid" node2)

@@ -19,7 +19,7 @@
 /* Levels of /opt and /usr/local that are searched, as for /opt/app/data. */
 #define WRITABLE_DEPTH 2
 
-/* cfs-proc(5) lists these for users. */
+/* cfs-move(7) lists these for users. */
 static const char *const system_names[] = {
 	"bin", "boot", "cluster", "dev", "efi",	 "etc",	 "lib", "lib32", "lib64",      "libx32",
 	"nix", "opt",  "proc",	  "run", "sbin", "snap", "sys", "usr",	 "lost+found", NULL,

@@ -17,7 +17,7 @@
 enum {
 	SCAN_MS = 100,
 	RECHECK_ROUNDS = 5, /* tables are checked this often while no process here changes */
-	SKIP_MS = 500, /* times PID_TABLE_AHEAD_MAX: less than the minute that cfs-proc(5) states */
+	SKIP_MS = 500, /* times PID_TABLE_AHEAD_MAX: less than the minute that cfs-move(7) states */
 	WATCH_MS = 5000,
 	PROBE_MS = 400,
 	PROBES_PER_S = 50, /* of all processes that have moved */

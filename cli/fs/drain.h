@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * The processes that cfs drain deals with. Each is an object of migrate/inventory.h, with the
- * further members `state`, `node`, `reasons`, `depends` and `at_risk` that cfs-fs(1) describes.
+ * further members `state`, `node`, `reasons`, `depends` and `at_risk` that cfs-node(1) describes.
  */
 #ifndef CFS_CLI_DRAIN_H
 #define CFS_CLI_DRAIN_H

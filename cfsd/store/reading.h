@@ -28,7 +28,7 @@ struct reading_load {
 	unsigned in_turn; /* readings that this turn of the loop has brought before */
 };
 
-/* With fewer processors readers took a fifth to a half off the look-ups in a second (docs/performance.md). */
+/* With fewer processors readers took a fifth to a half off the look-ups in a second (tests/bench/results.md). */
 enum { READING_PROCESSORS = 4 };
 enum { READING_CROWD = 3, READING_AWAY_MAX = 128 };
 

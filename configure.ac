@@ -175,7 +175,7 @@ AS_IF([test -n "$missing"], [AC_MSG_ERROR([missing:$missing
   ./install-deps installs all of it on Debian 12 and 13.])])
 
 # ---- warnings --------------------------------------------------------------------------------
-AC_ARG_ENABLE([werror], [AS_HELP_STRING([--enable-werror], [treat warnings as errors])])
+AC_ARG_ENABLE([werror], [AS_HELP_STRING([--enable-werror], [treat warnings as errors, except deprecations])])
 AC_DEFUN([CFS_WARNING], [
 	AC_MSG_CHECKING([whether $CC takes $1])
 	saved_CFLAGS=$CFLAGS
@@ -188,7 +188,9 @@ WARN_CFLAGS=
 m4_foreach_w([flag], [-Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototypes
 	-Wold-style-definition -Wvla -Wformat=2 -Wpointer-arith -Wwrite-strings -Wundef
 	-Wno-missing-field-initializers], [CFS_WARNING(flag)])
-AS_IF([test "x$enable_werror" = xyes], [AS_VAR_APPEND([WARN_CFLAGS], [" -Werror"])])
+# An update of a library can deprecate a function or a header at any time. That remains a warning.
+AS_IF([test "x$enable_werror" = xyes],
+	[AS_VAR_APPEND([WARN_CFLAGS], [" -Werror -Wno-error=deprecated-declarations -Wno-error=cpp"])])
 AC_SUBST([WARN_CFLAGS])
 
 # "exec" in the name makes it a part of install-exec.

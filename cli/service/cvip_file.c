@@ -69,6 +69,15 @@ static void __attribute__((format(printf, 3, 4))) fail(struct reader *r, unsigne
 	XML_StopParser(r->xml, XML_FALSE);
 }
 
+static unsigned long current_line(const struct reader *r)
+{
+#if XML_MAJOR_VERSION * 100 + XML_MINOR_VERSION >= 209
+	return XML_GetCurrentLineNumber64(r->xml);
+#else
+	return XML_GetCurrentLineNumber(r->xml);
+#endif
+}
+
 static struct cvip *current(const struct reader *r)
 {
 	return &r->file->cvips[r->file->nr_cvips - 1];
@@ -77,7 +86,7 @@ static struct cvip *current(const struct reader *r)
 static void on_start(void *ctx, const char *name, const char **attributes)
 {
 	struct reader *r = ctx;
-	unsigned long line = XML_GetCurrentLineNumber(r->xml);
+	unsigned long line = current_line(r);
 	enum element e = CVIPS;
 
 	(void)attributes;
@@ -107,7 +116,7 @@ static void on_start(void *ctx, const char *name, const char **attributes)
 static void on_text(void *ctx, const char *text, int len)
 {
 	struct reader *r = ctx;
-	unsigned long line = XML_GetCurrentLineNumber(r->xml);
+	unsigned long line = current_line(r);
 
 	for (int i = 0; i < len; i++) {
 		bool is_space = strchr(" \t\r\n", text[i]);
@@ -218,8 +227,7 @@ static void on_entity(void *ctx, const char *name, int is_parameter, const char 
 
 	(void)is_parameter, (void)value, (void)len, (void)base;
 	(void)system_id, (void)public_id, (void)notation;
-	fail(r, XML_GetCurrentLineNumber(r->xml),
-	     "the file declares the entity %.40s: write its value out", name);
+	fail(r, current_line(r), "the file declares the entity %.40s: write its value out", name);
 }
 
 static const char *remedy_of(enum XML_Error error)
@@ -280,7 +288,7 @@ bool cvip_file_parse(const char *bytes, size_t len, const struct config *c, stru
 	XML_SetCharacterDataHandler(r.xml, on_text);
 	XML_SetEntityDeclHandler(r.xml, on_entity);
 	if (!parse_all(r.xml, bytes, len))
-		fail(&r, XML_GetCurrentLineNumber(r.xml), "this is not well-formed XML: %s%s",
+		fail(&r, current_line(&r), "this is not well-formed XML: %s%s",
 		     XML_ErrorString(XML_GetErrorCode(r.xml)), remedy_of(XML_GetErrorCode(r.xml)));
 	XML_ParserFree(r.xml);
 	return !file->error[0];

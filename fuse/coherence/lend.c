@@ -2,6 +2,7 @@
 /* Those who wait are called from the timer only, so no caller of this file finds itself entered again. */
 #include "fuse/coherence/lend.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>

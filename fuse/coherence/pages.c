@@ -7,6 +7,7 @@
  */
 #include "fuse/coherence/pages.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/param.h>

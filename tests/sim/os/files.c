@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "tests/sim/os/disk.h"
+#include "tests/sim/os/handle.h"
 #include "tests/sim/os/kernel.h"
 #include "tests/sim/os/os.h"
 #include "tests/sim/os/wraps.h"
@@ -66,7 +67,7 @@ static void readable(void *arg)
 
 	f->told = false;
 	if (f->poll && is_readable(f))
-		f->poll->poll_cb(f->poll, 0, UV_READABLE);
+		sim_handle_get(f->poll)->on_poll(f->poll, 0, UV_READABLE);
 	tell(f);
 }
 
@@ -94,20 +95,17 @@ void files_kill(const struct process *p)
 
 int uv_poll_init(uv_loop_t *loop, uv_poll_t *p, int fd)
 {
-	p->loop = loop;
-	p->type = UV_POLL;
-	p->flags = 0;
-	p->io_watcher.fd = fd;
-	loop_hold(loop, 1);
+	sim_handle_init(loop, p, UV_POLL);
+	sim_handle_get(p)->fd = fd;
 	return 0;
 }
 
 int uv_poll_start(uv_poll_t *p, int events, uv_poll_cb cb)
 {
-	struct file *f = file_of(p->io_watcher.fd);
+	struct file *f = file_of(sim_handle_get(p)->fd);
 
 	(void)events;
-	p->poll_cb = cb;
+	sim_handle_get(p)->on_poll = cb;
 	f->poll = p;
 	tell(f);
 	return 0;
@@ -115,7 +113,7 @@ int uv_poll_start(uv_poll_t *p, int events, uv_poll_cb cb)
 
 int uv_poll_stop(uv_poll_t *p)
 {
-	file_of(p->io_watcher.fd)->poll = NULL;
+	file_of(sim_handle_get(p)->fd)->poll = NULL;
 	return 0;
 }
 

@@ -3,9 +3,10 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "tests/sim/os/handle.h"
 #include "tests/sim/os/os.h"
 
-enum { ACTIVE = 1, CLOSING = 2, MAX = 64 };
+enum { MAX = 64 };
 
 struct ready {
 	struct ready *next;
@@ -20,7 +21,7 @@ struct loop {
 	bool stops;
 	bool asleep;	     /* there: may be woken */
 	uint64_t now_ms, wake_at, timer_ids;
-	uv_timer_t *timers[MAX];
+	struct sim_handle *timers[MAX];
 	uv_prepare_t *prepares[8];
 	uv_check_t *checks[8];
 	unsigned nr_timers, nr_prepares, nr_checks;
@@ -29,10 +30,16 @@ struct loop {
 	struct ready *ready, **tail;
 };
 
+/* What the simulator keeps in a uv_loop_t, of which only the first field is public. */
+struct __attribute__((may_alias)) sim_loop {
+	void *data;
+	struct loop *state;
+};
+static_assert(offsetof(uv_loop_t, data) == 0, "the product finds the public field");
 
 static struct loop *of(const uv_loop_t *loop)
 {
-	return loop->internal_fields;
+	return ((const struct sim_loop *)loop)->state;
 }
 
 struct process *loop_process(const uv_loop_t *loop)
@@ -98,14 +105,14 @@ static uint64_t us_until(const struct loop *l, uint64_t ms)
 
 /* ---- turns ---- */
 
-static uv_timer_t *first_timer(const struct loop *l)
+static struct sim_handle *first_timer(const struct loop *l)
 {
-	uv_timer_t *best = NULL;
+	struct sim_handle *best = NULL;
 
 	for (unsigned i = 0; i < l->nr_timers; i++) {
-		uv_timer_t *t = l->timers[i];
+		struct sim_handle *t = l->timers[i];
 
-		if (!best || t->timeout < best->timeout || (t->timeout == best->timeout && t->start_id < best->start_id))
+		if (!best || t->due_ms < best->due_ms || (t->due_ms == best->due_ms && t->start_id < best->start_id))
 			best = t;
 	}
 	return best;
@@ -130,34 +137,36 @@ static void run_closing(struct loop *l)
 
 	l->closing = NULL;
 	for (; h; h = next) {
-		next = h->handle_queue[0];
+		next = sim_handle_get(h)->next_closing;
 		l->holds--;
-		if (h->close_cb)
-			h->close_cb(h);
+		if (sim_handle_get(h)->on_close)
+			sim_handle_get(h)->on_close(h);
 	}
 }
 
 static void run_timers(struct loop *l)
 {
-	uv_timer_t *t;
+	struct sim_handle *t;
 
-	while ((t = first_timer(l)) && t->timeout <= l->now_ms) {
-		uv_timer_stop(t);
-		if (t->repeat)
-			uv_timer_start(t, t->timer_cb, t->repeat, t->repeat);
-		t->timer_cb(t);
+	while ((t = first_timer(l)) && t->due_ms <= l->now_ms) {
+		uv_timer_t *timer = (uv_timer_t *)t;
+
+		uv_timer_stop(timer);
+		if (t->repeat_ms)
+			uv_timer_start(timer, t->on_timer, t->repeat_ms, t->repeat_ms);
+		t->on_timer(timer);
 	}
 }
 
 static void sleep_until_due(struct loop *l)
 {
-	uv_timer_t *t = first_timer(l);
+	struct sim_handle *t = first_timer(l);
 
 	l->wake_at = UINT64_MAX;
 	if (l->closing || l->ready || l->stops)
 		wake(l, 0);
 	else if (t)
-		wake(l, us_until(l, t->timeout));
+		wake(l, us_until(l, t->due_ms));
 	l->asleep = true;
 	task_wait();
 	l->now_ms = world_clock_ms(l->p->w, l->p->proc);
@@ -173,11 +182,11 @@ int uv_run(uv_loop_t *loop, uv_run_mode mode)
 		uv_update_time(loop);
 		run_timers(l);
 		for (unsigned i = 0; i < l->nr_prepares; i++)
-			l->prepares[i]->prepare_cb(l->prepares[i]);
+			sim_handle_get(l->prepares[i])->on_prepare(l->prepares[i]);
 		sleep_until_due(l);
 		run_ready(l);
 		for (unsigned i = 0; i < l->nr_checks; i++)
-			l->checks[i]->check_cb(l->checks[i]);
+			sim_handle_get(l->checks[i])->on_check(l->checks[i]);
 		run_closing(l);
 	}
 	l->stops = false;
@@ -197,7 +206,7 @@ int uv_loop_init(uv_loop_t *loop)
 	l->wake_at = UINT64_MAX;
 	l->tail = &l->ready;
 	l->now_ms = world_clock_ms(os_self->w, os_self->proc);
-	loop->internal_fields = l;
+	((struct sim_loop *)loop)->state = l;
 	return 0;
 }
 
@@ -220,45 +229,47 @@ void uv_update_time(uv_loop_t *loop)
 	of(loop)->now_ms = world_clock_ms(of(loop)->p->w, of(loop)->p->proc);
 }
 
-static void init(uv_loop_t *loop, uv_handle_t *h, uv_handle_type type)
+void sim_handle_init(uv_loop_t *loop, void *handle, uv_handle_type type)
 {
-	h->loop = loop;
-	h->type = type;
-	h->flags = 0;
+	struct sim_handle *h = handle;
+
+	*h = (struct sim_handle){ .data = h->data, .loop = loop, .type = type };
 	of(loop)->holds++;
 }
 
 int uv_timer_init(uv_loop_t *loop, uv_timer_t *t)
 {
-	init(loop, (uv_handle_t *)t, UV_TIMER);
+	sim_handle_init(loop, t, UV_TIMER);
 	return 0;
 }
 
-int uv_timer_stop(uv_timer_t *t)
+int uv_timer_stop(uv_timer_t *timer)
 {
+	struct sim_handle *t = sim_handle_get(timer);
 	struct loop *l = of(t->loop);
 
-	if (t->flags & ACTIVE)
+	if (t->is_active)
 		for (unsigned i = 0; i < l->nr_timers; i++)
 			if (l->timers[i] == t)
 				l->timers[i] = l->timers[--l->nr_timers];
-	t->flags &= ~(unsigned)ACTIVE;
+	t->is_active = false;
 	return 0;
 }
 
-int uv_timer_start(uv_timer_t *t, uv_timer_cb cb, uint64_t timeout, uint64_t repeat)
+int uv_timer_start(uv_timer_t *timer, uv_timer_cb cb, uint64_t timeout, uint64_t repeat)
 {
+	struct sim_handle *t = sim_handle_get(timer);
 	struct loop *l = of(t->loop);
 
-	if (t->flags & CLOSING)
+	if (t->is_closing)
 		return UV_EINVAL;
-	uv_timer_stop(t);
+	uv_timer_stop(timer);
 	assert(l->nr_timers < MAX);
-	t->timer_cb = cb;
-	t->timeout = l->now_ms + timeout;
-	t->repeat = repeat;
+	t->on_timer = cb;
+	t->due_ms = l->now_ms + timeout;
+	t->repeat_ms = repeat;
 	t->start_id = l->timer_ids++;
-	t->flags |= ACTIVE;
+	t->is_active = true;
 	l->timers[l->nr_timers++] = t;
 	return 0;
 }
@@ -266,7 +277,7 @@ int uv_timer_start(uv_timer_t *t, uv_timer_cb cb, uint64_t timeout, uint64_t rep
 #define LISTED(kind, type)                                                     \
 	int uv_##kind##_init(uv_loop_t *loop, uv_##kind##_t *h)                \
 	{                                                                      \
-		init(loop, (uv_handle_t *)h, type);                            \
+		sim_handle_init(loop, h, type);                                \
 		return 0;                                                      \
 	}                                                                      \
 	int uv_##kind##_start(uv_##kind##_t *h, uv_##kind##_cb cb)             \
@@ -274,7 +285,7 @@ int uv_timer_start(uv_timer_t *t, uv_timer_cb cb, uint64_t timeout, uint64_t rep
 		struct loop *l = of(h->loop);                                  \
                                                                                \
 		assert(l->nr_##kind##s < 8);                                   \
-		h->kind##_cb = cb;                                             \
+		sim_handle_get(h)->on_##kind = cb;                             \
 		l->kind##s[l->nr_##kind##s++] = h;                             \
 		return 0;                                                      \
 	}                                                                      \
@@ -291,29 +302,30 @@ LISTED(check, UV_CHECK)
 
 void uv_close(uv_handle_t *h, uv_close_cb cb)
 {
+	struct sim_handle *own = sim_handle_get(h);
 	struct loop *l = of(h->loop);
 
-	assert(!(h->flags & CLOSING));
+	assert(!own->is_closing);
 	if (h->type == UV_TIMER)
 		uv_timer_stop((uv_timer_t *)h);
 	else if (h->type == UV_POLL)
 		uv_poll_stop((uv_poll_t *)h);
 	stop_prepare(h);
 	stop_check(h);
-	h->flags = CLOSING;
-	h->close_cb = cb;
-	h->handle_queue[0] = l->closing;
+	own->is_closing = true;
+	own->on_close = cb;
+	own->next_closing = l->closing;
 	l->closing = h;
 }
 
 int uv_is_closing(const uv_handle_t *h)
 {
-	return !!(h->flags & CLOSING);
+	return ((const struct sim_handle *)h)->is_closing;
 }
 
 int uv_is_active(const uv_handle_t *h)
 {
-	return !!(h->flags & ACTIVE);
+	return ((const struct sim_handle *)h)->is_active;
 }
 
 /* Only rpc's timer and prepare are unreferenced: they end with rpc_free(), and so does uv_run(). */
@@ -322,29 +334,37 @@ void uv_unref(uv_handle_t *h) { (void)h; }
 
 /* ---- workers ---- */
 
+struct work {
+	uv_work_t *request;
+	uv_work_cb run;
+	uv_after_work_cb after;
+};
+
 static void work_ended(void *arg)
 {
-	uv_work_t *w = arg;
+	struct work w = *(struct work *)arg;
 
-	loop_hold(w->loop, -1);
-	w->after_work_cb(w, 0);
+	free(arg);
+	loop_hold(w.request->loop, -1);
+	w.after(w.request, 0);
 }
 
 static void worker(void *arg)
 {
-	uv_work_t *w = arg;
+	struct work *w = arg;
 	struct world *world = os_self->w;
 
 	task_sleep(world_between(world, 1, 5 * MS));
-	w->work_cb(w);
-	loop_post(w->loop, world_between(world, 1, 2 * MS), work_ended, w);
+	w->run(w->request);
+	loop_post(w->request->loop, world_between(world, 1, 2 * MS), work_ended, w);
 }
 
-int uv_queue_work(uv_loop_t *loop, uv_work_t *w, uv_work_cb work, uv_after_work_cb after)
+int uv_queue_work(uv_loop_t *loop, uv_work_t *request, uv_work_cb run, uv_after_work_cb after)
 {
-	w->loop = loop;
-	w->work_cb = work;
-	w->after_work_cb = after;
+	struct work *w = malloc(sizeof(*w));
+
+	*w = (struct work){ request, run, after };
+	request->loop = loop;
 	loop_hold(loop, 1);
 	task_start(of(loop)->p, worker, w);
 	return 0;

@@ -13,6 +13,7 @@
 #include "common/proc.h"
 #include "migrate/memory/areas.h"
 #include "migrate/memory/batch.h"
+#include "migrate/memory/remaps.h"
 #include "migrate/memory/track.h"
 #include "migrate/memory/unseen.h"
 
@@ -89,6 +90,8 @@ static int open_memory(struct precopy_process *proc)
 static int plan_round(struct precopy_process *proc, const struct ranges *present,
 		      const struct ranges *unwritten)
 {
+	if (proc->remaps)
+		remaps_take(proc->remaps, &proc->stale);
 	ranges_subtract(&proc->current, &proc->stale);
 	ranges_intersect(&proc->current, unwritten);
 	ranges_release(&proc->stale);
@@ -123,15 +126,23 @@ static void note(struct precopy *p, const struct precopy_process *proc, uint64_t
 			 (double)bytes / 1e6, proc->id.nspid, why, detail);
 }
 
+static int start_tracking(const struct precopy *p, struct precopy_process *proc)
+{
+	_cleanup_close_ int uffd = track_open(p->program, proc->id.pid, p->spared);
+	int r = uffd < 0 ? uffd : remaps_new(uffd, &proc->remaps);
+
+	if (!r)
+		proc->uffd = TAKE_FD(uffd);
+	return r;
+}
+
 /* False: the process leaves its memory to CRIU. */
 static bool track(struct precopy *p, struct precopy_process *proc, const struct areas *areas)
 {
 	int r;
 
-	if (proc->uffd < 0 && !proc->track_error) {
-		r = track_open(p->program, proc->id.pid, p->spared);
-		*(r < 0 ? &proc->track_error : &proc->uffd) = r;
-	}
+	if (proc->uffd < 0 && !proc->track_error)
+		proc->track_error = start_tracking(p, proc);
 	r = proc->track_error ? proc->track_error : scan_running(proc, areas);
 	if (r == -EBUSY)
 		note(p, proc, areas->movable_bytes,
@@ -315,9 +326,20 @@ ssize_t precopy_next_batch(struct precopy *p, uint8_t *buf)
 	return 0;
 }
 
+static void end_tracking(struct precopy_process *proc)
+{
+	__attribute__((cleanup(areas_release))) struct areas areas = { 0 };
+
+	if (!areas_read(PROC_PATH("%d/smaps", proc->id.pid), &areas))
+		track_unregister(proc->uffd, &areas.around);
+	remaps_free(TAKE_PTR(proc->remaps));
+	cleanup_close_p(&proc->uffd);
+}
+
 static void release_process(struct precopy_process *proc)
 {
-	cleanup_close_p(&proc->uffd);
+	if (proc->uffd >= 0)
+		end_tracking(proc);
 	cleanup_close_p(&proc->mem);
 	ranges_release(&proc->current);
 	ranges_release(&proc->stale);

@@ -22,6 +22,7 @@ bool precopy_goes_on(unsigned round, uint64_t bytes, uint64_t before);
 struct precopy_process {
 	struct tree_proc id;
 	int uffd, mem; /* -1: none */
+	struct remaps *remaps; /* if it has a uffd */
 	int track_error; /* why it has no uffd */
 	struct ranges offered; /* the areas that CRIU may leave out */
 	struct ranges current; /* what the target has, or gets in this round, as of the last scan */

@@ -40,7 +40,12 @@ struct scan_request {
 
 static int enable(int uffd)
 {
-	struct uffdio_api api = { .api = UFFD_API, .features = FEATURE_WP_ASYNC };
+	/*
+	 * Without the event, mremap(2) ends the tracking of the moved area and of all that merge
+	 * with it, but leaves the latter's pages marked. Later writes to those would never be seen.
+	 */
+	struct uffdio_api api = { .api = UFFD_API,
+				  .features = FEATURE_WP_ASYNC | UFFD_FEATURE_EVENT_REMAP };
 
 	return ioctl(uffd, UFFDIO_API, &api) ? -errno : 0;
 }
@@ -70,15 +75,28 @@ int track_open(const char *program, pid_t pid, pid_t spared)
 	return r ? r : TAKE_FD(uffd);
 }
 
+static bool register_range(int uffd, const struct range *range)
+{
+	struct uffdio_register reg = { .range = { range->start, range->end - range->start },
+				       .mode = UFFDIO_REGISTER_MODE_WP };
+
+	return !ioctl(uffd, UFFDIO_REGISTER, &reg);
+}
+
 void track_register(int uffd, const struct ranges *around)
 {
-	for (size_t i = 0; i < around->nr; i++) {
-		struct uffdio_register reg = {
-			.range = { around->v[i].start, around->v[i].end - around->v[i].start },
-			.mode = UFFDIO_REGISTER_MODE_WP,
-		};
+	for (size_t i = 0; i < around->nr; i++)
+		register_range(uffd, &around->v[i]);
+}
 
-		ioctl(uffd, UFFDIO_REGISTER, &reg);
+void track_unregister(int uffd, const struct ranges *around)
+{
+	for (const struct range *r = around->v; r != around->v + around->nr; r++) {
+		struct uffdio_range range = { r->start, r->end - r->start };
+
+		/* Registering fails for the areas of another userfaultfd, which must stay. */
+		if (register_range(uffd, r))
+			ioctl(uffd, UFFDIO_UNREGISTER, &range);
 	}
 }
 
@@ -150,53 +168,40 @@ int track_scan(int pagemap, const struct ranges *within, bool protect, struct ra
 	return scan(pagemap, rq, within, present, unwritten);
 }
 
-#ifdef __aarch64__
-#define FIRST_KERNEL "6.10"
-#else
-#define FIRST_KERNEL "6.7"
-#endif
-
-/*
- * Before Linux 6.13 a page stays marked as protected when mremap(2) moves it, even after a write.
- * Some older kernels have the fix, so this tries it out on two PAGES.
- */
-static bool sees_moved_pages(int uffd, uint8_t *pages)
+/* Tracks PAGE of this process for a moment. 1: it counted as written; 0: it did not; or -errno. */
+static int try_tracking(const uint8_t *page)
 {
 	_cleanup_close_ int pagemap = open("/proc/self/pagemap", O_RDONLY | O_CLOEXEC);
-	struct range both = { (uintptr_t)pages, (uintptr_t)pages + 2 * PAGE_BYTES };
-	struct ranges within = { .v = &both, .nr = 1 }, present = { 0 }, unwritten = { 0 };
-	bool sees;
+	_cleanup_close_ int uffd = (int)syscall(SYS_userfaultfd, O_CLOEXEC | UFFD_USER_MODE_ONLY);
+	struct range range = { (uintptr_t)page, (uintptr_t)page + PAGE_BYTES };
+	struct ranges within = { .v = &range, .nr = 1 }, present = { 0 }, unwritten = { 0 };
+	int r = uffd < 0 ? -ENOSYS : enable(uffd);
 
-	*pages = 1;
+	if (r)
+		return r;
 	track_register(uffd, &within);
-	sees = !track_scan(pagemap, &within, true, &present, &unwritten) &&
-	       mremap(pages, PAGE_BYTES, PAGE_BYTES,
-		      MREMAP_MAYMOVE | MREMAP_FIXED | MREMAP_DONTUNMAP,
-		      pages + PAGE_BYTES) != MAP_FAILED;
-	track_register(uffd, &within);
-	sees = sees && !track_scan(pagemap, &within, true, &present, &unwritten) &&
-	       ranges_bytes(&present) == 2 * PAGE_BYTES && !unwritten.nr;
+	r = track_scan(pagemap, &within, true, &present, &unwritten) ?: present.nr && !unwritten.nr;
 	ranges_release(&present);
 	ranges_release(&unwritten);
-	return sees;
+	return r;
 }
 
 const char *track_kernel_problem(void)
 {
-	_cleanup_close_ int uffd = (int)syscall(SYS_userfaultfd, O_CLOEXEC | UFFD_USER_MODE_ONLY);
-	void *pages;
-	bool works;
+	uint8_t *page = mmap(NULL, PAGE_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS,
+			     -1, 0);
+	int r = 1;
 
-	if (uffd < 0)
+	if (page == MAP_FAILED)
+		return "there is no free memory";
+	/* Some kernels leave a page marked after the first time, and miss all later writes to it.
+	 */
+	for (uint8_t time = 1; time <= 2 && r == 1; time++) {
+		*page = time;
+		r = try_tracking(page);
+	}
+	munmap(page, PAGE_BYTES);
+	if (r == -ENOSYS)
 		return "the kernel offers no userfaultfd";
-	if (enable(uffd))
-		return "the kernel is older than Linux " FIRST_KERNEL;
-	pages = mmap(NULL, 2 * PAGE_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1,
-		     0);
-	if (pages == MAP_FAILED)
-		return "cfs-migrated is out of memory";
-	works = sees_moved_pages(uffd, pages);
-	munmap(pages, 2 * PAGE_BYTES);
-	return works ? NULL :
-		       "the kernel misses writes to memory after mremap(2), which Linux 6.13 fixes";
+	return r == 1 ? NULL : "the kernel cannot track writes to memory (see cfs doctor)";
 }

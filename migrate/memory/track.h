@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Finds the pages that another process has written, with userfaultfd's asynchronous write
- * protection and PAGEMAP_SCAN (Linux 6.7). The process never waits for us, and closing the
- * userfaultfd undoes everything. All functions block.
+ * protection and PAGEMAP_SCAN (Linux 6.7). The process waits for us only in mremap(2), which keeps
+ * the marks of the pages that it moves (remaps.h). Closing the userfaultfd undoes everything. All
+ * functions block.
  */
 #ifndef CFS_MIGRATE_TRACK_H
 #define CFS_MIGRATE_TRACK_H
@@ -22,6 +23,8 @@ const char *track_kernel_problem(void);
 int track_open(const char *program, pid_t pid, pid_t spared);
 /* Starts to track the areas in AROUND. An area that cannot be tracked always counts as written. */
 void track_register(int uffd, const struct ranges *around);
+/* Ends that even if the userfaultfd stays open: a fork during track_open() may have copied it. */
+void track_unregister(int uffd, const struct ranges *around);
 
 /* These scan the addresses WITHIN an open /proc/PID/pagemap, and return 0 or -errno. */
 

@@ -9,6 +9,7 @@
 #include <sys/syscall.h>
 #include <sys/utsname.h>
 
+#include "cfsd/kernel_trials.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/encoding/json.h"
@@ -114,11 +115,19 @@ static json_int_t effective_capabilities(void)
 	return (json_int_t)((uint64_t)data[1].effective << 32 | data[0].effective);
 }
 
-static bool has_userfaultfd(void)
+static void add_trials(const struct facts *f, json_t *facts)
 {
-	_cleanup_close_ int fd = (int)syscall(SYS_userfaultfd, O_CLOEXEC);
+	const int maps = kernel_maps_direct_files();
+	const bool has_userfaultfd = kernel_has_userfaultfd();
 
-	return fd >= 0;
+	json_object_set_new(facts, "fuse", json_boolean(kernel_opens_device("/dev/fuse")));
+	json_object_set_new(facts, "loop_devices",
+			    json_boolean(kernel_opens_device("/dev/loop-control")));
+	json_object_set_new(facts, "userfaultfd", json_boolean(has_userfaultfd));
+	json_object_set_new(facts, "write_tracking",
+			    has_userfaultfd ? json_boolean(!f->find_tracking_problem()) :
+					      json_null());
+	json_object_set_new(facts, "append_mapping", maps < 0 ? json_null() : json_boolean(maps));
 }
 
 static void gather(uv_work_t *work)
@@ -129,13 +138,10 @@ static void gather(uv_work_t *work)
 	json_t *facts;
 
 	uname(&kernel);
-	facts = json_pack("{s:s, s:o, s:b, s:b, s:b, s:I, s:o}", "version", PACKAGE_VERSION,
-			  "kernel", safe_string(kernel.release), "fuse",
-			  access("/dev/fuse", F_OK) == 0, "loop",
-			  access("/dev/loop-control", F_OK) == 0, "cgroup2", has_cgroup2(),
-			  "capabilities", effective_capabilities(), "disk",
-			  measure_disk(f->state_dir));
-	json_object_set_new(facts, "userfaultfd", json_boolean(has_userfaultfd()));
+	facts = json_pack("{s:s, s:o, s:b, s:I, s:o}", "version", PACKAGE_VERSION, "kernel",
+			  safe_string(kernel.release), "cgroup2", has_cgroup2(), "capabilities",
+			  effective_capabilities(), "disk", measure_disk(f->state_dir));
+	add_trials(f, facts);
 	if (criu_problem)
 		json_object_set_new(facts, "criu_problem", safe_string(criu_problem));
 	json_object_set_new(facts, "users", read_accounts("passwd"));
@@ -190,9 +196,10 @@ static void on_clock(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const
 }
 
 void facts_init(struct facts *f, uv_loop_t *loop, struct rpc *rpc, const char *state_dir,
-		char *(*find_criu_problem)(void))
+		char *(*find_criu_problem)(void), const char *(*find_tracking_problem)(void))
 {
-	*f = (struct facts){ loop, state_dir, find_criu_problem, .work.data = f };
+	*f = (struct facts){ loop, state_dir, find_criu_problem, find_tracking_problem,
+			     .work.data = f };
 	rpc_handle(rpc, MSG_node_facts, on_facts, f);
 	rpc_handle(rpc, MSG_node_clock, on_clock, NULL);
 }

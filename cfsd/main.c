@@ -42,6 +42,7 @@
 #include "common/input.h"
 #include "common/log.h"
 #include "migrate/dump/criu_version.h"
+#include "migrate/memory/track.h"
 #include "procfs-cluster/node/reporter.h"
 #include "procfs-cluster/node/service.h"
 #include "shm/launcher.h"
@@ -419,7 +420,7 @@ static int start_processes(struct program *d)
 	if (r < 0)
 		return r;
 	keepers_init(&d->keepers, &d->cfsd.loop, d->cfsd.rpc);
-	facts_init(&d->facts, &d->cfsd.loop, d->cfsd.rpc, d->cfsd.state_dir, find_criu_problem);
+	facts_init(&d->facts, &d->cfsd.loop, d->cfsd.rpc, d->cfsd.state_dir, find_criu_problem, track_kernel_problem);
 	disk_service_init(&d->disks, &d->cfsd);
 	outdated_mounts_serve(d->cfsd.rpc);
 	heap_keep(&d->heap, &d->cfsd.loop);

@@ -39,6 +39,9 @@ json_t *doctor_summarize(const json_t *findings);
 /* doctor_corosync.c, pure. */
 void doctor_check_corosync(struct doctor *d);
 
+/* doctor_kernel.c, pure. */
+void doctor_check_kernels(struct doctor *d);
+
 /* doctor_rdma.c, pure. */
 void doctor_check_rdma(struct doctor *d);
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The checks of cfs doctor. man/cfs-doctor.1 has their limits. */
 #include <errno.h>
-#include <linux/capability.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -264,97 +263,6 @@ static void check_level(struct doctor *d)
 			"Unmount it, and mount it again.");
 }
 
-/* ---- kernels ---- */
-
-static const struct {
-	unsigned major, minor;
-	const char *lack;
-} releases[] = {
-	{ 6, 1, "CFS is not tested" },
-	{ 6, 6, "a file opened with O_APPEND cannot be mapped shared" },
-	{ 6, 7, "a process that moves away is stopped while all its memory is copied" },
-	{ 6, 9, "mounts do not survive a restart of the mount daemon" },
-	{ 6, 18, "sync and syncfs make nothing durable (use cfs sync)" },
-};
-
-static const struct {
-	const char *key;
-	enum doctor_result result;
-	const char *lack, *remedy;
-} features[] = {
-	{ "fuse", DOCTOR_PROBLEM, "/dev/fuse, so it cannot mount",
-	  "Run modprobe fuse, or pass the device to the container." },
-	{ "loop", DOCTOR_WARNING, "/dev/loop-control, so sync and syncfs make nothing durable",
-	  "Run modprobe loop and mount again, or use cfs sync." },
-	{ "cgroup2", DOCTOR_WARNING, "a mount of cgroup v2, so no process can move there",
-	  "Boot with systemd.unified_cgroup_hierarchy=1, or mount cgroup2 on /sys/fs/cgroup." },
-	{ "userfaultfd", DOCTOR_WARNING,
-	  "userfaultfd, so a process that moves is stopped while all its memory is copied",
-	  "Boot a kernel with CONFIG_USERFAULTFD, or allow the system call in the container." },
-};
-
-static const struct {
-	unsigned bit;
-	enum doctor_result result;
-	const char *lack;
-} capabilities[] = {
-	{ CAP_SYS_ADMIN, DOCTOR_PROBLEM, "CAP_SYS_ADMIN, so it cannot start jobs" },
-	{ CAP_SYS_NICE, DOCTOR_WARNING, "CAP_SYS_NICE, so heavy load can cause a failover" },
-	{ CAP_IPC_LOCK, DOCTOR_WARNING, "CAP_IPC_LOCK, so lack of memory can cause a failover" },
-	{ CAP_SYS_RESOURCE, DOCTOR_WARNING,
-	  "CAP_SYS_RESOURCE, so a job cannot exceed its hard limits" },
-};
-
-static void check_release(struct doctor *d, const char *name, const char *release)
-{
-	char lacks[512] = "", remedy[64], *end;
-	unsigned long major = strtoul(release, &end, 10);
-	unsigned long minor = *end == '.' ? strtoul(end + 1, NULL, 10) : 0;
-	size_t len = 0;
-
-	for (size_t i = 0; i < ARRAY_LEN(releases); i++) {
-		if (major > releases[i].major ||
-		    (major == releases[i].major && minor >= releases[i].minor))
-			continue;
-		len += (size_t)snprintf(lacks + len, sizeof(lacks) - len, "%sbefore %u.%u, %s",
-					len ? "; " : "", releases[i].major, releases[i].minor,
-					releases[i].lack);
-		snprintf(remedy, sizeof(remedy), "Boot Linux %u.%u or later if you need this.",
-			 releases[i].major, releases[i].minor);
-	}
-	if (len)
-		doctor_report(d, DOCTOR_WARNING, name,
-			      json_sprintf("%s runs Linux %s: %s", name, release, lacks), remedy);
-}
-
-static void check_kernel(struct doctor *d, const char *name, const json_t *facts)
-{
-	check_release(d, name, field_text(facts, "kernel"));
-	for (size_t i = 0; i < ARRAY_LEN(features); i++)
-		if (json_is_false(json_object_get(facts, features[i].key)))
-			doctor_report(d, features[i].result, name,
-				      json_sprintf("%s lacks %s", name, features[i].lack),
-				      features[i].remedy);
-	for (size_t i = 0; i < ARRAY_LEN(capabilities); i++)
-		if (!(field_count(facts, "capabilities") >> capabilities[i].bit & 1))
-			doctor_report(
-				d, capabilities[i].result, name,
-				json_sprintf("cfsd on %s lacks %s", name, capabilities[i].lack),
-				"Run cfsd as root, and give its container or unit the capability.");
-	if (*field_text(facts, "criu_problem"))
-		doctor_report(d, DOCTOR_WARNING, name,
-			      json_sprintf("no process can move from or to %s: %s", name,
-					   field_text(facts, "criu_problem")),
-			      "Install the package of CFS there again, or run install-deps.");
-}
-
-static void check_kernels(struct doctor *d)
-{
-	for (size_t i = 0; i < d->status->config->nr_nodes; i++)
-		if (d->nodes[i].facts)
-			check_kernel(d, name_at(d, i), d->nodes[i].facts);
-}
-
 /* ---- disks ---- */
 
 #define DISK_REMEDY \
@@ -443,7 +351,7 @@ static const struct {
 	{ "clocks", check_clocks, true, "the clocks agree" },
 	{ "versions", check_versions, true, "cfsd is version " PACKAGE_VERSION },
 	{ "level", check_level, false, NULL },
-	{ "kernel", check_kernels, true, "the kernels have all features that CFS uses" },
+	{ "kernel", doctor_check_kernels, true, "the kernels have all features that CFS uses" },
 	{ "disk", check_disks, true, "the disks have space" },
 	{ "accounts", doctor_check_accounts, true, "the ids of users and groups agree" },
 	{ "jobs", doctor_check_jobs, false, NULL },

@@ -26,6 +26,9 @@ static void set_fact(size_t node, const char *key, const char *json)
 
 static void make_good_cluster(void)
 {
+	static const char *const trials[] = { "fuse",	     "loop_devices",   "cgroup2",
+					      "userfaultfd", "write_tracking", "append_mapping" };
+
 	status.config = status.health.config = config = config_new();
 	root = config_add_fs(config, 1);
 	*root = (struct config_fs){ .id = 1, .name = "root", .server = 1, .copies = NODES };
@@ -39,7 +42,8 @@ static void make_good_cluster(void)
 		status.health.map.has_answered[i] = true;
 		nodes[i] = (struct doctor_node){ json_object(), .has_clock = true };
 		set_fact(i, "version", "\"" PACKAGE_VERSION "\"");
-		set_fact(i, "kernel", "\"6.18.0\"");
+		for (size_t k = 0; k < sizeof(trials) / sizeof(*trials); k++)
+			set_fact(i, trials[k], "true");
 		set_fact(i, "capabilities", "-1");
 		set_fact(i, "users", "{\"root\": 0, \"sshd\": 101, \"ann\": 1000}");
 		set_fact(i, "groups", "{}");
@@ -214,22 +218,32 @@ Test(doctor, a_wrong_clock_is_blamed_but_a_slow_answer_is_not)
 Test(doctor, kernels)
 {
 	cr_expect(finds("kernel", "ok:"));
-	set_fact(0, "kernel", "\"7.0.1\"");
-	cr_expect(finds("kernel", "ok:"));
-	set_fact(0, "kernel", "\"6.12.48+deb13-amd64\"");
-	cr_expect_str_eq(findings("kernel"),
-			 "warning: n1 runs Linux 6.12.48+deb13-amd64: before 6.18, sync and "
-			 "syncfs make nothing durable (use cfs sync)\n");
 	set_fact(0, "kernel", "\"6.1.0-40-amd64\"");
-	cr_expect(finds("kernel", "O_APPEND") && finds("kernel", "restart of the mount daemon"));
-	cr_expect(finds("kernel", "before 6.7, a process that moves away is stopped"));
-	cr_expect_not(finds("kernel", "not tested"));
+	cr_expect(finds("kernel", "ok:"), "the release says nothing");
+	set_fact(0, "append_mapping", "null");
+	cr_expect(finds("kernel", "ok:"), "another finding says why it was not tried");
+	set_fact(0, "append_mapping", "false");
+	set_fact(0, "write_tracking", "false");
+	set_fact(0, "loop_devices", "false");
+	cr_expect(finds("kernel", "warning: n1 lacks a kernel that can map"));
+	cr_expect(finds("kernel", "warning: n1 lacks a kernel that tracks writes"));
+	cr_expect(finds("kernel", "warning: n1 lacks loop devices, so its mounts are slow"));
 	set_fact(1, "fuse", "false");
 	set_fact(1, "capabilities", "0");
 	set_fact(2, "criu_problem", "\"criu is not installed\"");
 	cr_expect(finds("kernel", "problem: n2 lacks /dev/fuse"));
 	cr_expect(finds("kernel", "problem: cfsd on n2 lacks CAP_SYS_ADMIN"));
 	cr_expect(finds("kernel", "warning: no process can move from or to n3"));
+}
+
+Test(doctor, a_kernel_that_was_not_tried_is_neither_good_nor_bad)
+{
+	json_object_del(nodes[1].facts, "loop_devices");
+	json_object_del(nodes[1].facts, "write_tracking");
+	json_object_del(nodes[1].facts, "append_mapping");
+	set_fact(1, "loop", "false");
+	cr_expect_str_eq(findings("kernel"), "not checked: n2 runs an older version of CFS, which "
+					     "does not try all features of its kernel\n");
 }
 
 Test(doctor, disks)

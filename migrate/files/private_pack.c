@@ -19,6 +19,7 @@
 #include "common/file.h"
 #include "common/nsec.h"
 #include "migrate/files/private.h"
+#include "migrate/files/ticks.h"
 
 struct packer {
 	int archive;
@@ -47,6 +48,7 @@ static int put_file(struct packer *p, struct wire_pfile *f, int fd)
 	uint64_t sum = 0;
 	int r;
 
+	ticks_wait_out(f->ctime); /* Then the merge notices every change that the copy lacks. */
 	wire_writer_init(&xattrs);
 	if (fd >= 0)
 		private_get_xattrs(fd, &xattrs);

@@ -25,6 +25,7 @@
 #include "migrate/files/lock_depot.h"
 #include "migrate/files/private.h"
 #include "migrate/files/sharing.h"
+#include "migrate/files/ticks.h"
 #include "migrate/files/watch/watch_feed.h"
 #include "migrate/process/rights.h"
 
@@ -189,8 +190,7 @@ static struct wire_hattr attr_of(int fd)
 
 static int do_stat(struct call *c)
 {
-	(void)c;
-	return 0;
+	return wire_put_u64(c->out, &(uint64_t){ ticks_now_ns() });
 }
 
 static int do_access(struct call *c)
@@ -426,7 +426,7 @@ static int do_open(struct call *c)
 		fd = open_regular(c, flags);
 		chmod(c->link, st.st_mode);
 	}
-	return adopt(c, fd);
+	return adopt(c, fd) ?: do_stat(c);
 }
 
 static int do_close(struct call *c)

@@ -20,13 +20,13 @@
 enum file_op {
 	/* Closes all files; before it, all others give -ENOTCONN. */
 	FILE_HELLO = 0, /* -> the boot id; flags 1: also `shut_down`; off: as for FILE_FEED */
-	FILE_STAT = 1,
+	FILE_STAT = 1, /* -> ticks_now_ns() from before the attributes; not from version 0.4.0 */
 	FILE_ACCESS = 2, /* mode */
 	FILE_READLINK = 3, /* -> the target */
 	FILE_LIST = 4, /* off, len -> pentries */
 	FILE_STATFS = 5, /* -> 6 numbers */
 	FILE_SETATTR = 6, /* FILE_SET_* flags, mode, uid, gid, len, times -> earlier attributes */
-	FILE_OPEN = 7, /* off: the new handle; flags; mode: enum file_reopen */
+	FILE_OPEN = 7, /* off: the new handle; flags; mode: enum file_reopen -> as FILE_STAT */
 	FILE_CREATE = 8, /* off: the new handle; flags, mode; len: the umask */
 	FILE_MAKE = 9, /* mode; len: the umask; name: the target of a symbolic link */
 	FILE_LINK = 10, /* name: the new path */

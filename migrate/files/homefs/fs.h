@@ -42,6 +42,9 @@ struct node {
 	struct inode_key key; /* type 0: not in the table by inode */
 	struct wire_hattr attr; /* as last seen */
 	struct wire_hattr cached; /* the version whose pages the kernel may have */
+	bool is_doubtful; /* those pages may miss a change that has left the times alone (ticks.h)
+			   */
+	uint16_t nr_doubts;
 	uint64_t ino; /* what stat(2) shows */
 	uint64_t lookups;
 	struct open_file *files;
@@ -223,6 +226,8 @@ struct node *node_at(const struct homefs *fs, const char *path);
 /* 0 or -errno. */
 int node_join(const struct node *dir, const char *name, char ret_path[PATH_MAX]);
 struct stat node_stat(const struct node *n);
+/* Must the kernel drop its pages even if the times are the same? A is of FILE_STAT or FILE_OPEN. */
+bool node_take_doubt(struct node *n, struct answer *a);
 /* The node of the file that was found at PATH. NULL: no memory. */
 struct node *node_enter(struct homefs *fs, const char *path, const struct wire_hattr *attr);
 /* Do these attributes, which come from home, belong to N? */

@@ -9,6 +9,7 @@
 #include "common/cleanup.h"
 #include "common/nsec.h"
 #include "migrate/files/homefs/fs.h"
+#include "migrate/files/ticks.h"
 
 struct node *node_of(fuse_req_t req, fuse_ino_t ino)
 {
@@ -50,6 +51,16 @@ struct stat node_stat(const struct node *n)
 		.st_mtim = nsec_to_timespec(a->mtime),
 		.st_ctim = nsec_to_timespec(a->ctime),
 	};
+}
+
+bool node_take_doubt(struct node *n, struct answer *a)
+{
+	const bool was_doubtful = n->is_doubtful;
+	uint64_t now_ns;
+
+	n->is_doubtful = S_ISREG(a->attr.mode) && !wire_get_u64(&a->data, &now_ns) &&
+			 ticks_may_hide_change(a->attr.ctime, now_ns);
+	return was_doubtful;
 }
 
 struct node *node_beside(const struct homefs *fs, const struct node *n, size_t cut,

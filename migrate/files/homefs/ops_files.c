@@ -30,6 +30,7 @@ static void attach(struct homefs *fs, struct open_file *f, struct node *n,
 	if (fs->is_restoring && node_is_written(n)) {
 		n->is_unsynced = true;
 		n->written_ms = monotonic_ms();
+		n->is_doubtful = true;
 	}
 }
 
@@ -133,7 +134,8 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		return;
 	}
 	n->cached = n->attr;
-	fi->keep_cache = attr_is_same_version(&cached, &n->attr) && cached.ctime == n->attr.ctime;
+	fi->keep_cache = !node_take_doubt(n, &a) && attr_is_same_version(&cached, &n->attr) &&
+			 cached.ctime == n->attr.ctime;
 	attach(fs, TAKE_PTR(f), n, fi);
 	if (fi->flags & O_TRUNC)
 		copy_begin(fs, n);

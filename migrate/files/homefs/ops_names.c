@@ -113,6 +113,18 @@ static void reply_attr(fuse_req_t req, int status, const struct node *n)
 		fuse_reply_attr(req, &st, timeout_of(n));
 }
 
+/*
+ * The kernel drops its pages when the time differs from the last one. No program sees this one:
+ * only the question before a read or a seek comes with a file, and stat(2) always asks anew.
+ */
+static void reply_other_time(fuse_req_t req, struct node *n)
+{
+	struct stat st = node_stat(n);
+
+	st.st_mtim = nsec_to_timespec(n->attr.mtime + 1 + n->nr_doubts++);
+	fuse_reply_attr(req, &st, 0);
+}
+
 static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct node *n = node_of(req, ino);
@@ -120,7 +132,10 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 	int r = backend_call_on(homefs_of(req), n, NULL,
 				(struct msg_home_file_req){ .op = FILE_STAT }, &a);
 
-	(void)fi;
+	if (!r && fi && node_take_doubt(n, &a)) {
+		reply_other_time(req, n);
+		return;
+	}
 	/* A working directory that was removed still has attributes. */
 	if ((r == -ENOENT || r == -ESTALE) && S_ISDIR(n->attr.mode) && !n->is_fixed) {
 		n->attr.nlink = 0;

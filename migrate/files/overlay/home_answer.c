@@ -10,6 +10,7 @@
 #include "common/file.h"
 #include "common/nsec.h"
 #include "migrate/files/overlay/home_view.h"
+#include "migrate/files/ticks.h"
 
 static int look(struct home *h, const struct msg_home_look_req *req)
 {
@@ -37,6 +38,8 @@ static int read_piece(struct home *h, const struct msg_home_read_req *req)
 		return r && r != -ENOENT ? r : -ESTALE;
 	if (req->len > HOME_PIECE_MAX || !wire_reserve(&h->data, req->len))
 		return -EMSGSIZE;
+	if (!req->off)
+		ticks_wait_out(v.f.ctime); /* Then the merge notices every change that a copy lacks. */
 	n = pread(fd, h->data.buf, req->len, (off_t)req->off);
 	h->data.len = n > 0 ? (size_t)n : 0;
 	return n < 0 ? -errno : 0;

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 
 #include "common/cleanup.h"
+#include "common/nsec.h"
 #include "migrate/files/give_back.h"
 #include "migrate/files/overlay/logs.h"
 #include "migrate/process/rights.h"
@@ -126,7 +127,6 @@ static void leave(void)
 	cr_assert_eq(private_unpack(w.layers, archive, 07777), 0);
 	cr_assert_eq(private_base_write(w.layers, &(struct wire_origin){ .within = "", .uid = w.user.uid, .gid = w.user.gid }, files), 0);
 	cr_assert_eq(private_base_open(w.layers, &w.base), 0);
-	usleep(20000); /* The clock that dates files ticks. */
 }
 
 struct question {
@@ -181,6 +181,25 @@ Test(merge, files_travel_as_they_are_and_unchanged_ones_do_not_come_back)
 	IN_JOB("test b -ef d/a; test $(cat l) = a; test $(tail -c 4 holes) = end");
 	cr_expect_str_eq(come_back("keep"), "");
 	cr_expect_eq(w.nr_calls, 0);
+}
+
+/* Before Linux 6.13, a second change within the tick would get the same time. */
+Test(merge, a_file_is_copied_only_after_the_tick_of_its_last_change)
+{
+	_cleanup_close_ int fd = open("home/tmp/f", O_WRONLY | O_CREAT, 0644), archive = memfd_create("archive", 0);
+	struct wire_reader data;
+	struct stat st;
+
+	for (int i = 0; i < 10; i++) {
+		_cleanup_files_ struct private_file *files = NULL;
+
+		cr_assert(write(fd, "x", 1) == 1 && !fstat(fd, &st));
+		if (i % 2)
+			cr_assert(!private_read_layers(w.home.root, &files) && !private_pack(w.home.root, files, archive));
+		else
+			cr_assert_eq(call(NULL, MSG_home_read, &(struct msg_home_read_req){ .path = "tmp/f", .ino = st.st_ino, .len = 1 }, &data), 0);
+		cr_assert_gt(clock_ns(CLOCK_REALTIME_COARSE), nsec_of(st.st_ctim), "round %d", i);
+	}
 }
 
 Test(merge, changes_come_back)

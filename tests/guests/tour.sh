@@ -15,9 +15,8 @@ trap cleanup EXIT
 declare -A LINUX=([12]=6.1 [13]=6.12)
 # By the version of Linux that brings the feature.
 declare -A LACK=(
-	[6.6]="a file opened with O_APPEND cannot be mapped shared"
-	[6.9]="mounts do not survive a restart of the mount daemon"
-	[6.18]="sync and syncfs make nothing durable"
+	[6.6]="a kernel that can map a file of the cluster shared"
+	[6.9]="a kernel that tracks writes to memory"
 )
 
 cleanup()
@@ -56,15 +55,14 @@ run_tour()
 
 check_named_features()
 {
-	local version
+	local version nr_lacks=0
 	for version in "${!LACK[@]}"; do
-		if has_linux "$version"; then
-			! console_has "${LACK[$version]}" || fail "cfs doctor says on Linux $linux: ${LACK[$version]}"
-		else
-			console_has "before $version, ${LACK[$version]}" || fail "cfs doctor does not say: ${LACK[$version]}"
-		fi
+		has_linux "$version" && continue
+		console_has "node1 lacks ${LACK[$version]}" || fail "cfs doctor does not say that it lacks ${LACK[$version]}"
+		nr_lacks=$((nr_lacks + 1))
 	done
-	! console_has " lacks " || fail "cfs doctor misses something that Debian's kernel has"
+	must_be "the number of features that cfs doctor misses" "$(console | grep -c " lacks ")" "$nr_lacks"
+	((nr_lacks)) || console_has "the kernels have all features" || fail "cfs doctor does not call the kernel good"
 }
 
 check_append_mapping()

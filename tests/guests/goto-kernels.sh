@@ -1,0 +1,107 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+#
+#   goto-kernels.sh [13-13|12-12|12-13]...
+#
+# An ordinary user's program that keeps writing and remapping its memory moves between the kernels of
+# two Debian releases, there and back, and gives the result of its twin that nobody has disturbed.
+# From Linux 6.12 its memory is copied while it runs, or fetched later.
+. "$(dirname "$0")/../lib/functions.sh"
+requires_guests
+requires_program python3
+trap guests_cleanup EXIT
+
+program=$CFS_SRCDIR/tests/lib/remapping.py
+declare -A LINUX=([12]=6.1 [13]=6.12) debian_of
+
+as_user() { in_guest "$1" setpriv --reuid 1000 --regid 1000 --clear-groups sh -c "$2"; } # NODE COMMAND
+output() { in_guest node1 cat /cluster/u/output; }
+has_said() { (($(output | grep -c "^$1") >= $2)); } # WORD TIMES
+runs_on() { [[ $(in_guest node1 cat "/cluster/proc/$pid/where") == "$1" ]]; }
+
+# What an installed Debian sets at boot, and a guest does not.
+set_sysctls() # NODE
+{
+	in_guest "$1" sysctl -q fs.protected_{hardlinks,symlinks,fifos}=1 fs.protected_regular=2 \
+		fs.nr_open=1073741816 kernel.pid_max=4194304 vm.unprivileged_userfaultfd=0
+}
+
+check_doctor()
+{
+	local node found
+	found=$({ in_guest node1 cfs doctor --json || true; } | python3 -c '
+import json, sys
+for f in json.load(sys.stdin)["findings"]:
+    if f["check"] == "kernel":
+        print(f["result"], f["node"], f["text"], f["remedy"])')
+	for node in node1 node2; do
+		if [[ ${debian_of[$node]} == 13 ]]; then
+			[[ $found != *" $node "* ]] || fail "cfs doctor says: $found"
+		else
+			grep -q "^warning $node .*tracks writes.*backports" <<<"$found" || fail "cfs doctor says: $found"
+		fi
+	done
+	[[ $found == ok* || $found == warning* ]] || fail "cfs doctor says: $found"
+}
+
+# CRIU's images hold what was copied during the pause.
+check_move() # FROM TO
+{
+	local moved mb
+	runs_on "$2" || fail "it is not on $2"
+	moved=$(in_guest "$1" grep 'moved pid' /run/cfsd.log | tail -n 1)
+	echo "$moved"
+	mb=$(sed 's/.* ms, \([0-9]*\) MB.*/\1/' <<<"$moved")
+	if [[ ${debian_of[$1]} == 13 ]]; then
+		((mb < 16)) || fail "the memory was copied in the pause"
+	else
+		in_guest "$1" grep -q 'is stopped while memory is copied.*cannot track writes' /run/cfsd.log ||
+			fail "the log of $1 does not explain the pause"
+	fi
+	as_user node1 "kill -USR1 $pid"
+	eventually 60 "it goes on" has_said at $((++moves))
+}
+
+move_between() # DEBIAN-OF-NODE1 DEBIAN-OF-NODE2
+{
+	local node result steps
+	debian_of=([node1]=$1 [node2]=$2) moves=0
+	step "Linux ${LINUX[$1]} and Linux ${LINUX[$2]}"
+	slow_guests_up 2 --debian "node1=$1" --debian "node2=$2"
+	for node in node1 node2; do
+		must_be "the kernel of $node" "$(in_guest $node uname -r | cut -d . -f 1,2)" "${LINUX[${debian_of[$node]}]}"
+		set_sysctls $node
+	done
+	guests cluster
+	check_doctor
+	in_guest node1 install -d -o 1000 /cluster/u
+	as_user node1 "cd /cluster/u && setsid -f python3 $program </dev/null >>output 2>&1"
+	eventually 60 "it is ready" has_said ready 1
+	pid=$(in_guest node1 pgrep -x python3)
+
+	step "there and back"
+	as_user node1 "echo node2 >/cluster/proc/$pid/goto" || fail "the move to node2"
+	check_move node1 node2
+	as_user node1 "echo node1 >/cluster/proc/$pid/goto" || fail "the move back"
+	check_move node2 node1
+
+	step "the same with --lazy"
+	as_user node1 "cfs migrate --lazy $pid node2" || fail "the lazy move to node2"
+	check_move node1 node2
+	as_user node1 "cfs migrate --lazy $pid node1" || fail "the lazy move back"
+	check_move node2 node1
+
+	as_user node1 "kill $pid"
+	eventually 60 "it ends" has_said result 1
+	result=$(output | tail -n 1)
+	read -r _ steps _ <<<"$result"
+	must_be "its result" "$result" "$(python3 "$program" "$steps" | tail -n 1)"
+	step "$result, as its twin's"
+	guests down
+}
+
+(($#)) || set -- 13-13 12-12 12-13
+for pair; do
+	[[ $pair == 1[23]-1[23] ]] || fail "$pair names no two releases: give 13-13, 12-12 or 12-13"
+	move_between "${pair%-*}" "${pair#*-}"
+done

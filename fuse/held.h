@@ -8,9 +8,35 @@
 
 #include "common/bytes.h"
 
-/* In the daemon's environment: "FS,PROC,KEPT", descriptors that cfs-holder has open, too: /dev/fuse of both mounts
-   (attach.h), and memory (kept.h). */
+/* In the daemon's environment: the descriptors that cfs-holder has open, too. */
 #define HELD_ENV "CFS_HELD"
+
+/* Only append. The device comes after every /dev/fuse, because closing it can wait for them. */
+enum {
+	HELD_FS, /* /dev/fuse of both mounts (attach.h) */
+	HELD_PROC,
+	HELD_KEPT, /* memory (kept.h) */
+	HELD_FS_PENDING, /* memory (pending.h) */
+	HELD_PROC_PENDING,
+	HELD_BACKING, /* /dev/fuse of the loop device's backing file (syncdev.h) */
+	HELD_BACKING_PENDING,
+	HELD_DEVICE, /* a socket with the loop device in its queue (device.h) */
+	HELD_FDS
+};
+
+/* -1: the mount has no such thing. */
+struct held {
+	int fds[HELD_FDS];
+};
+
+struct held held_none(void);
+/* Passes them on to the program that is executed next. */
+void held_export(const struct held *h);
+/* 0 or -EINVAL. */
+int held_import(struct held *ret_held);
+void held_close(struct held *h);
+/* For cfs-holder. With the last descriptor of /dev/fuse the kernel fails all requests. */
+void held_close_imported(void);
 
 /* Exit status of the command, and of a holder in its place, when the mounting has failed: as mount(8) has it. */
 #define EXIT_MOUNT 32

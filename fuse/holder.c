@@ -124,6 +124,7 @@ int main(int argc, char **argv)
 		status = daemon_pid > 0 ? wait_for(daemon_pid, &stuck) : SIGKILL;
 		held_signals(SIG_BLOCK);
 		if (WIFEXITED(status) && (WEXITSTATUS(status) == 0 || WEXITSTATUS(status) == HELD_OVER)) {
+			held_close_imported();
 			blkdev_remove_unused();
 			return 0;
 		}

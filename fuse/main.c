@@ -14,7 +14,6 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
-#include <sys/utsname.h>
 #include <unistd.h>
 
 #include "cluster/config/config_spread.h"
@@ -31,6 +30,8 @@
 #include "fuse/request/await.h"
 #include "fuse/kernel/blkdev.h"
 #include "fuse/kernel/devnum.h"
+#include "fuse/kernel/syncdev.h"
+#include "fuse/device.h"
 #include "fuse/held.h"
 #include "fuse/restart/kept.h"
 #include "fuse/options.h"
@@ -43,6 +44,8 @@
 
 #define EXIT_USAGE 1
 #define SNAPSHOT_RETRY_S 60
+#define DEFAULT_SOURCE "cfs"
+#define WAIVER "or add the mount option nosyncfs, with which sync(2) makes nothing durable"
 
 struct program {
 	struct options options;
@@ -52,9 +55,8 @@ struct program {
 	const struct config *config;
 	uint32_t alone; /* the id of options.fs */
 	uint32_t snapshot; /* the id of options.snapshot */
-	int fs_fd, proc_fd, kept_fd;
-	int device;	     /* The mount is made on it (blkdev.h), unless it is -1. */
-	char no_device[200]; /* This says why syncfs(2) does not reach the mount, though that was wanted. */
+	struct held held;
+	struct device device; /* The mount is made on it, unless it has nosyncfs. */
 	struct devnum numbers;
 	char no_number[512]; /* the warning that a mount has another one */
 };
@@ -98,6 +100,12 @@ static const char *find_dir(struct program *p, char *text, size_t len)
 	else
 		return NULL;
 	return text;
+}
+
+/* The mount table cannot show every source of a mount on a device. */
+static bool hides_source(const struct options *o)
+{
+	return !o->no_syncfs && !blkdev_can_show(o->source);
 }
 
 /* The source selects nothing, but in the form of NFS it looks as if it did. A message, or NULL. */
@@ -148,54 +156,9 @@ static void miss_number_by_error(struct program *p, const char *dir, dev_t wante
 	if (r == -EBUSY)
 		miss_number(p, dir, wanted, "it is in use, for example after umount -l", "mount again when it is free");
 	else if (major(wanted))
-		miss_number(p, dir, wanted, strerror(-r), "mount again after modprobe loop, or with nosyncfs on all nodes");
+		miss_number(p, dir, wanted, strerror(-r), "mount again when /dev shows new loop devices");
 	else
 		miss_number(p, dir, wanted, strerror(-r), r == -EMFILE ? "mount again after ulimit -n 4096" : "mount again");
-}
-
-/* The device with the cluster's number; or else any, if that is good for syncfs. A descriptor or -errno. */
-static int take_device(struct program *p, bool hears_syncfs)
-{
-	int r;
-
-	if (p->options.fake)
-		return blkdev_new();
-	blkdev_remove_unused();
-	r = blkdev_new_numbered(p->numbers.loop);
-	if (r >= 0)
-		return r;
-	miss_number_by_error(p, p->dir, p->numbers.loop, r);
-	return hears_syncfs ? blkdev_new() : r;
-}
-
-/* A message, or NULL. */
-static const char *find_device(struct program *p, char *text, size_t len)
-{
-	const struct devnum_key key = { p->identity.cluster_id, p->alone, p->options.inode32, p->dir };
-	struct utsname kernel;
-	bool hears_syncfs = uname(&kernel) < 0 || blkdev_hears_syncfs(kernel.release);
-	bool wants_device = hears_syncfs || (p->options.blockdev && p->options.syncfs == SYNCFS_IF_POSSIBLE);
-	bool can_show = blkdev_can_show(p->options.source);
-	int r = -1;
-
-	p->numbers = devnum_of(&key);
-	p->device = -1;
-	if (p->options.syncfs == SYNCFS_NEVER)
-		return NULL;
-	if (wants_device && !can_show)
-		miss_number(p, p->dir, p->numbers.loop, "the source is no plain word", "mount again with the source cfs");
-	else if (wants_device && (r = take_device(p, hears_syncfs)) >= 0)
-		p->device = r;
-	if (!hears_syncfs)
-		snprintf(p->no_device, sizeof(p->no_device), "Linux 6.18 or later, and this is %s", kernel.release);
-	else if (!can_show)
-		snprintf(p->no_device, sizeof(p->no_device), "a source that is a plain word, such as cfs");
-	else if (r < 0)
-		snprintf(p->no_device, sizeof(p->no_device), "a loop device (%s; try modprobe loop)", strerror(-r));
-	if (p->device >= 0 || p->options.syncfs == SYNCFS_IF_POSSIBLE)
-		return NULL;
-	snprintf(text, len, "syncfs needs %s: mount without that option, and use cfs sync", p->no_device);
-	return text;
 }
 
 /* A message, or NULL. */
@@ -289,7 +252,7 @@ static bool is_outdated(const struct program *p, struct kept *kept)
 }
 
 /* Started by cfs-holder: the descriptors are in the environment. */
-static int run_daemon(struct program *p, const char *held)
+static int run_daemon(struct program *p, const char *program)
 {
 	const struct node_identity *id = &p->identity;
 	struct rpc_self self = { .cluster_id = id->cluster_id, .node_id = id->id, .role = RPC_ROLE_CLIENT, .node_name = id->name };
@@ -302,13 +265,13 @@ static int run_daemon(struct program *p, const char *held)
 				   .wants_acls = wants_acls(p), .inode32 = p->options.inode32, .is_snapshot = *p->options.snapshot,
 				   .relatime = options_update_atime(&p->options), .diratime = !(p->options.flags & MS_NODIRATIME),
 				   .long_cache = p->options.long_cache && !p->options.sloppy };
-	int proc_fd, kept_fd, r = -EINVAL;
+	int r = held_import(&p->held);
 
-	if (sscanf(held, "%d,%d,%d", &conf.fd, &proc_fd, &kept_fd) == 3) {
+	if (r == 0) {
 		unsetenv(HELD_ENV);
-		for (int i = 0; i < 3; i++)
-			fcntl((int[]){ conf.fd, proc_fd, kept_fd }[i], F_SETFD, FD_CLOEXEC);
-		r = kept_new(kept_fd, &conf.kept);
+		for (size_t i = 0; i < HELD_FDS; i++)
+			fcntl(p->held.fds[i], F_SETFD, FD_CLOEXEC);
+		r = kept_new(p->held.fds[HELD_KEPT], &conf.kept);
 	}
 	if (r == 0) {
 		/* Not to be looked up: it is we who would be asked. */
@@ -317,7 +280,7 @@ static int run_daemon(struct program *p, const char *held)
 		daemon_raise_file_limit(); /* Each filesystem that is used takes a connection. */
 		snprintf(name, sizeof(name), "%s:%.190s", id->name, p->dir);
 		conf.rdma = rdma_host_new(p->options.rdma);
-		r = conf.rdma ? serve(&conf, proc_fd, id->pid_bits) : -ENOMEM;
+		r = conf.rdma ? serve(&conf, &p->held, id->pid_bits, program) : -ENOMEM;
 		rdma_host_unref(conf.rdma);
 	}
 	if (r == 0)
@@ -329,21 +292,31 @@ static int run_daemon(struct program *p, const char *held)
 
 /* ---- the command ---- */
 
+/* A message, or NULL. */
+static const char *make_device(struct program *p, struct kept *kept, char text[STARTUP_CAUSE_MAX])
+{
+	int r = p->options.no_syncfs ? 0 : device_init(&p->device, p->numbers.loop, &p->held, kept);
+
+	if (r == -ECHILD)
+		startup_describe_end(r, p->device.server_status, text);
+	else if (r == -EPROTONOSUPPORT)
+		return cause_of(r);
+	else if (r < 0)
+		snprintf(text, STARTUP_CAUSE_MAX, "sync(2) needs a loop device, and none can be made (%s): run modprobe loop, " WAIVER,
+			 strerror(-r));
+	else if (p->device.number_error)
+		miss_number_by_error(p, p->dir, p->numbers.loop, p->device.number_error);
+	return r < 0 ? text : NULL;
+}
+
 static int attach_files(struct program *p, bool *ret_has_number)
 {
-	struct attach_device device = { .loop = p->device, .number = p->numbers.anonymous };
-	int r = attach_fs(p->options.source, p->dir, p->options.flags, p->options.security, &device, &p->fs_fd);
+	struct attach_device device = { .loop = p->device.fd, .number = p->numbers.anonymous };
+	int r = attach_fs(p->options.source, p->dir, p->options.flags, p->options.security, &device, &p->held.fds[HELD_FS]);
 
-	/* A security policy may allow the one type and not the other. */
-	if (r < 0 && p->device >= 0 && p->options.syncfs == SYNCFS_IF_POSSIBLE) {
-		snprintf(p->no_device, sizeof(p->no_device), "a mount of the type fuseblk (%s)", strerror(-r));
-		miss_number(p, p->dir, p->numbers.loop, "the type fuseblk is refused", "allow it, or mount with nosyncfs on all nodes");
-		device.loop = -1;
-		r = attach_fs(p->options.source, p->dir, p->options.flags, p->options.security, &device, &p->fs_fd);
-	}
 	if (device.error)
 		miss_number_by_error(p, p->dir, device.number, device.error);
-	*ret_has_number = device.loop >= 0 ? !*p->no_number : !device.error;
+	*ret_has_number = !*p->no_number;
 	return r;
 }
 
@@ -359,7 +332,9 @@ static int attach(struct program *p, struct kept_head *head)
 		return r;
 	/* The places of shared filesystems (cluster/local/shared.h) must reach the mount namespaces of jobs, whatever the parent mount hands on. */
 	mount(NULL, p->dir, NULL, MS_SHARED, NULL);
-	r = attach_proc(p->dir, head->proc_dir, sizeof(head->proc_dir), &proc, &p->proc_fd);
+	r = attach_proc(p->dir, head->proc_dir, sizeof(head->proc_dir), &proc, &p->held.fds[HELD_PROC]);
+	if (r == 0 && p->device.fd >= 0 && (r = syncdev_arm(p->device.fd)) < 0)
+		attach_remove_proc(head->proc_dir);
 	if (r < 0)
 		umount2(p->dir, MNT_DETACH);
 	else if (proc.error)
@@ -370,17 +345,13 @@ static int attach(struct program *p, struct kept_head *head)
 /* cfs-holder is beside us. Returns when it cannot be run. */
 static int become_holder(const struct program *p, int argc, char **argv)
 {
-	char self[PATH_MAX] = "", holder[PATH_MAX + 16], held[64], *end;
+	char self[PATH_MAX] = "", holder[PATH_MAX + 16], *end;
 	char **args = calloc((size_t)argc + 2, sizeof(*args));
-	const int fds[] = { p->fs_fd, p->proc_fd, p->kept_fd };
 
 	if (!args || readlink("/proc/self/exe", self, sizeof(self) - 1) < 0 || !(end = strrchr(self, '/')))
 		return -errno;
 	snprintf(holder, sizeof(holder), "%.*s/cfs-holder", (int)(end - self), self);
-	for (size_t i = 0; i < 3; i++)
-		fcntl(fds[i], F_SETFD, 0);
-	snprintf(held, sizeof(held), "%d,%d,%d", p->fs_fd, p->proc_fd, p->kept_fd);
-	setenv(HELD_ENV, held, 1);
+	held_export(&p->held);
 	args[0] = holder;
 	args[1] = self;
 	memcpy(args + 2, argv + 1, (size_t)(argc - 1) * sizeof(*args));
@@ -388,15 +359,8 @@ static int become_holder(const struct program *p, int argc, char **argv)
 	return -errno;
 }
 
-/* Of the mounts; the holder has its own descriptors. */
-static void close_devices(const struct program *p)
-{
-	close(p->fs_fd);
-	close(p->proc_fd);
-}
-
 /* Both mounts are there. Returns the command's exit status, unless the command itself becomes the holder. */
-static int start_holder(const struct program *p, const char *proc_dir, int argc, char **argv)
+static int start_holder(struct program *p, const char *proc_dir, int argc, char **argv)
 {
 	char cause[STARTUP_CAUSE_MAX];
 	struct startup s;
@@ -411,15 +375,12 @@ static int start_holder(const struct program *p, const char *proc_dir, int argc,
 		startup_init(&s, p->dir, proc_dir, false);
 	}
 	if (child > 0) {
-		close_devices(p);
+		held_close(&p->held);
 		return startup_await_holder(&s) ? 0 : EXIT_MOUNT;
 	}
 	if (r == 0) {
 		if (!p->options.foreground)
 			daemon_detach("mount", p->options.log, "/run/cfs");
-		if (*p->no_device)
-			log_warn("mount", "use cfs sync for %s: sync(2) and syncfs(2) reach this mount only with %s",
-				 p->dir, p->no_device);
 		if (*p->no_number)
 			log_warn("mount", "%s", p->no_number);
 		startup_export(&s);
@@ -427,30 +388,67 @@ static int start_holder(const struct program *p, const char *proc_dir, int argc,
 	}
 	snprintf(cause, sizeof(cause), "cannot run cfs-holder, which must be in the directory of mount.fuse.cfs: %s",
 		 strerror(-r));
-	close_devices(p);
+	held_close(&p->held);
 	startup_fail(&s, cause);
 	return EXIT_MOUNT;
+}
+
+/* The memory that outlives the daemons. */
+static int make_memory(struct program *p, struct kept **ret_kept)
+{
+	static const int kinds[] = { HELD_KEPT, HELD_FS_PENDING, HELD_PROC_PENDING };
+	int r;
+
+	for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
+		p->held.fds[kinds[i]] = memfd_create(kinds[i] == HELD_KEPT ? "cfs-mount" : "cfs-pending", MFD_CLOEXEC);
+		if (p->held.fds[kinds[i]] < 0)
+			return -errno;
+	}
+	r = kept_new(p->held.fds[HELD_KEPT], ret_kept);
+	if (r < 0)
+		return r;
+	strcpy(kept_head(*ret_kept)->dir, p->dir);
+	kept_head(*ret_kept)->alone = p->alone;
+	return p->snapshot ? view_add_root(*ret_kept, p->alone, p->snapshot) : 0;
+}
+
+/* A message, or NULL. */
+static const char *make_mounts(struct program *p, struct kept *kept, char text[STARTUP_CAUSE_MAX])
+{
+	const char *cause = make_device(p, kept, text);
+	int r = cause ? 0 : attach(p, kept_head(kept));
+
+	device_release(&p->device);
+	if (r == 0)
+		return cause;
+	/* A security policy, a user namespace or CONFIG_BLK_DEV_WRITE_MOUNTED may rule out only this type. */
+	if (p->options.no_syncfs || (r != -EPERM && r != -EACCES && r != -EBUSY))
+		return strerror(-r);
+	snprintf(text, STARTUP_CAUSE_MAX, "sync(2) needs a mount of the type fuseblk, which is refused (%s): allow that type, " WAIVER,
+		 strerror(-r));
+	return text;
 }
 
 /* Returns the exit status. */
 static int start(struct program *p, int argc, char **argv)
 {
+	const struct devnum_key key = { p->identity.cluster_id, p->alone, p->options.inode32, p->dir };
+	char text[STARTUP_CAUSE_MAX];
 	struct kept *kept = NULL;
+	const char *cause;
 	int r;
 
-	p->kept_fd = memfd_create("cfs-mount", MFD_CLOEXEC);
-	r = p->kept_fd < 0 ? -errno : kept_new(p->kept_fd, &kept);
-	if (r == 0 && p->snapshot)
-		r = view_add_root(kept, p->alone, p->snapshot);
-	if (r == 0) {
-		strcpy(kept_head(kept)->dir, p->dir);
-		kept_head(kept)->alone = p->alone;
-		r = attach(p, kept_head(kept));
+	p->numbers = devnum_of(&key);
+	p->held = held_none();
+	p->device.fd = -1;
+	r = make_memory(p, &kept);
+	cause = r < 0 ? strerror(-r) : make_mounts(p, kept, text);
+	if (cause) {
+		print_error("mount.fuse.cfs: cannot mount on %s: %s\n", p->dir, cause);
+		held_close(&p->held);
+		blkdev_remove_unused();
 	}
-	if (r < 0)
-		print_error("mount.fuse.cfs: cannot mount on %s%s: %s\n", p->dir,
-			p->options.syncfs == SYNCFS_ALWAYS ? " with syncfs" : "", strerror(-r));
-	r = r < 0 ? EXIT_MOUNT : start_holder(p, kept_head(kept)->proc_dir, argc, argv);
+	r = cause ? EXIT_MOUNT : start_holder(p, kept_head(kept)->proc_dir, argc, argv);
 	kept_free(kept);
 	return r;
 }
@@ -470,13 +468,18 @@ int main(int argc, char **argv)
 	r = options_parse(&p->options, argc, argv, text, sizeof(text));
 	if (r < 0 || p->options.help || p->options.version)
 		return usage(&p->options, r, text);
+	if (p->options.can_take_over)
+		return 0;
 	if (!held && !p->options.fake)
 		dead_mounts_abort();
 	if (p->options.remount)
 		return remount(&p->options) < 0 ? EXIT_MOUNT : 0;
+	/* `mount -a` looks for the source in the mount table, so it asks for such a mount each time. */
+	if (!held && hides_source(&p->options) && attach_is_mounted(p->options.dir))
+		return 0;
 	if ((!held && find_dir(p, text, sizeof(text))) || load_identity(p, text, sizeof(text)) ||
 	    (!held && (check_source(p, text, sizeof(text)) || find_fs(p, text, sizeof(text)) || check_rdma(p, text, sizeof(text)) ||
-		       find_cluster(p, text, sizeof(text)) || find_device(p, text, sizeof(text))))) {
+		       find_cluster(p, text, sizeof(text))))) {
 		if (!held || !startup_report(text))
 			print_error("mount.fuse.cfs: %s\n", text);
 		return EXIT_MOUNT;
@@ -485,7 +488,9 @@ int main(int argc, char **argv)
 		return 0;
 	if (*p->options.snapshot)
 		p->options.source = MOUNTS_SNAPSHOT_SOURCE;
-	r = held ? run_daemon(p, held) : start(p, argc, argv);
+	else if (hides_source(&p->options))
+		p->options.source = DEFAULT_SOURCE;
+	r = held ? run_daemon(p, argv[0]) : start(p, argc, argv);
 	tls_identity_free(p->tls);
 	config_unref(p->config);
 	options_release(&p->options);

@@ -20,7 +20,7 @@ const char options_usage[] =
 	"       mount.fuse.cfs --help | --version\n"
 	"options: fs=NAME state_dir=DIR log=FILE hard soft timeo=TENTHS retry=SECONDS\n"
 	"         ack=node|copies rdma=auto|off|require syncfs nosyncfs acl noacl inode32 foreground\n"
-	"         longcache blockdev snapshot=NAME\n"
+	"         longcache snapshot=NAME\n"
 	"         and those of every filesystem: ro rw nosuid nodev noexec noatime remount ...\n";
 
 /* Options that are flags of mount(2), or that say nothing to a helper (SET and CLEAR 0). */
@@ -53,6 +53,7 @@ static const struct {
 	{ "nolazytime", 0, MS_LAZYTIME },
 	{ "nosymfollow", MS_NOSYMFOLLOW, 0 },
 	{ "symfollow", 0, MS_NOSYMFOLLOW },
+	{ "blockdev", 0, 0 }, /* It is the default. */
 	/* FUSE has no i_version, and Linux has no mandatory locks since 5.15. */
 	{ "iversion", 0, 0 },
 	{ "noiversion", 0, 0 },
@@ -195,12 +196,8 @@ static int parse_fixed(const struct parse *p, const char *opt)
 		if (input_number(input_of(v), 1, SECONDS_MAX, &o->timeo_ms) < 0)
 			r = complain(p, "not a number of tenths of a second, from 1 to 86400", opt);
 		o->timeo_ms *= 100;
-	} else if (!strcmp(opt, "syncfs")) {
-		o->syncfs = SYNCFS_ALWAYS;
-	} else if (!strcmp(opt, "nosyncfs")) {
-		o->syncfs = SYNCFS_NEVER;
-	} else if (!strcmp(opt, "blockdev")) {
-		o->blockdev = true;
+	} else if (!strcmp(opt, "syncfs") || !strcmp(opt, "nosyncfs")) {
+		o->no_syncfs = !strcmp(opt, "nosyncfs");
 	} else if (!strcmp(opt, "inode32") || !strcmp(opt, "inode64")) {
 		o->inode32 = !strcmp(opt, "inode32");
 	} else if (!strcmp(opt, "longcache") || !strcmp(opt, "nolongcache")) {
@@ -273,7 +270,8 @@ static int parse_list(const struct parse *p, const char *list)
 /* mount(8) writes -s before or after -o: it must be known first. */
 static int parse_letters(struct options *o, int argc, char **argv, const struct parse *p)
 {
-	static const struct option words[] = { { "help", no_argument, NULL, 'h' }, { "version", no_argument, NULL, 'V' }, { 0 } };
+	static const struct option words[] = { { "help", no_argument, NULL, 'h' }, { "version", no_argument, NULL, 'V' },
+					       { "can-take-over", no_argument, NULL, 'T' }, { 0 } };
 	int c;
 
 	optind = 0; /* glibc: start afresh, permuting */
@@ -292,6 +290,9 @@ static int parse_letters(struct options *o, int argc, char **argv, const struct 
 		case 'V':
 			o->version = true;
 			break;
+		case 'T':
+			o->can_take_over = true;
+			break;
 		case 'N':
 			return complain(p, "unknown option", "-N");
 		case '?':
@@ -306,9 +307,9 @@ int options_parse(struct options *o, int argc, char **argv, char *error, unsigne
 	struct parse p = { o, error, error_len };
 	int c, r;
 
-	*o = (struct options){ .syncfs = strcmp(basename(argv[0]), "mount.fuseblk.cfs") ? SYNCFS_IF_POSSIBLE : SYNCFS_ALWAYS };
+	*o = (struct options){ 0 };
 	r = parse_letters(o, argc, argv, &p);
-	if (r < 0 || o->help || o->version)
+	if (r < 0 || o->help || o->version || o->can_take_over)
 		return r;
 	optind = 0; /* glibc: start afresh, permuting */
 	while (r == 0 && (c = getopt(argc, argv, "sfnvhVo:t:N:")) != -1)

@@ -10,9 +10,6 @@
 #include "fs/snapshot/table.h"
 #include "wire/rdma_mode.h"
 
-/* Whether the mount is made on a loop device, so that it can hear of syncfs(2) (blkdev.h). */
-enum options_syncfs { SYNCFS_IF_POSSIBLE, SYNCFS_ALWAYS, SYNCFS_NEVER };
-
 /* Whether the kernel evaluates ACLs. */
 enum options_acl { OPTIONS_ACL_BY_LEVEL, OPTIONS_ACL_ALWAYS, OPTIONS_ACL_NEVER };
 
@@ -28,12 +25,12 @@ struct options {
 	uint64_t timeo_ms;	     /* 0: not given. It is soft_ms of a soft mount in the end. */
 	unsigned int retry_s;	     /* with has_retry: how long the command waits for the cluster */
 	bool has_retry;
-	enum options_syncfs syncfs;
-	bool blockdev; /* use a loop device even if the kernel does not forward syncfs(2) */
+	bool no_syncfs; /* The mount has no loop device, and does not hear of sync(2) and syncfs(2) (syncdev.h). */
 	enum options_acl acl;
 	enum rdma_mode rdma;
 	bool ack_copies, inode32, long_cache;
 	bool remount, foreground, fake, sloppy, help, version;
+	bool can_take_over; /* A daemon asks whether this program could serve its mount. */
 };
 
 /* 0, or -EINVAL and what is wrong in ERROR (ERROR_LEN bytes). */

@@ -10,19 +10,25 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/prctl.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "cluster/client/confwatch.h"
 #include "cluster/client/peers.h"
 #include "common/bytes.h"
 #include "common/process/heap.h"
+#include "common/process/spawn.h"
 #include "common/log.h"
+#include "fuse/device.h"
 #include "fuse/kernel/affinity.h"
 #include "fuse/kernel/attach.h"
 #include "fuse/kernel/caller.h"
 #include "fuse/request/foreign.h"
+#include "fuse/request/kernel_wait.h"
 #include "fuse/mount.h"
+#include "fuse/ops/device_sync.h"
 #include "fuse/ops/fstree.h"
 #include "fuse/held.h"
 #include "fuse/restart/kept.h"
@@ -49,6 +55,9 @@ struct daemon {
 	struct procfs *procfs;
 	struct subtree proc;
 	struct affinity *affinity;
+	const struct held *held;
+	const char *program;
+	struct device_sync *device_sync; /* NULL: the mount has none */
 	int nr_mounts;
 	unsigned nr_end_signals[2]; /* that it got itself, and that its holder has passed on */
 	bool has_unmounted; /* by itself, for the first of those */
@@ -57,8 +66,10 @@ struct daemon {
 /* ---- end ---- */
 
 /* The processes may be in use, through a bind mount, after the other is gone. */
-static void mount_gone(struct daemon *d)
+static void mount_gone(void *user)
 {
+	struct daemon *d = user;
+
 	if (--d->nr_mounts)
 		return;
 	mount_shutdown(&d->mount);
@@ -70,7 +81,10 @@ static void on_fs_gone(void *user)
 
 	log_info("mount", "%s is unmounted", d->mount.conf.dir);
 	attach_remove_proc(kept_head(d->mount.kept)->proc_dir);
-	mount_gone(d);
+	if (d->device_sync)
+		device_sync_end(d->device_sync, mount_gone);
+	else
+		mount_gone(d);
 }
 
 static void on_proc_gone(void *user)
@@ -118,19 +132,35 @@ static void on_unmounted(void *ctx)
 	end_if_urged(d);
 }
 
+/* Returns if the installed program cannot serve this mount, because it is older or missing. */
+static void hand_over(const struct daemon *d)
+{
+	const char *dir = d->mount.conf.dir;
+	int status = 0;
+
+	/* A mount of version 0.4.0 needs nothing that any program lacks, but it does need a kernel that repeats requests. */
+	if (d->held->fds[HELD_FS_PENDING] >= 0) {
+		pid_t pid = spawn_without_loop(d->program, (const char *[]){ d->program, "--can-take-over", NULL }, STDERR_FILENO, true);
+
+		if (pid < 0 || waitpid(pid, &status, 0) < 0)
+			status = -1;
+	}
+	if (status || !d->mount.channel) {
+		log_warn("mount", "SIGHUP is ignored, because %s cannot take %s over: to run that version, unmount it and mount it again",
+			 d->program, dir);
+		return;
+	}
+	log_info("mount", "the daemon of %s exits so that a new daemon can take over", dir);
+	_exit(HELD_AGAIN);
+}
+
 static void on_signal(uv_signal_t *s, int number)
 {
 	struct daemon *d = s->data;
 
-	if (number == SIGHUP && !(d->mount.channel && channel_resends(d->mount.channel))) {
-		log_warn("mount", "SIGHUP is ignored: before Linux 6.9 no other daemon can take %s over; to run a new version, "
-			 "unmount it and mount it again", d->mount.conf.dir);
-		return;
-	}
-	/* cfs-holder starts what is installed by now, and the kernel asks that for what we leave. */
 	if (number == SIGHUP) {
-		log_info("mount", "the daemon of %s exits so that a new daemon can take over", d->mount.conf.dir);
-		_exit(HELD_AGAIN);
+		hand_over(d);
+		return;
 	}
 	/* The machine may be about to stop, and who is killed then must have nothing left to send. */
 	d->mount.conf.ack_copies = true;
@@ -194,10 +224,11 @@ static void on_refused(void *user, uint32_t uid, uint32_t pid, const char *reaso
 	procfs_note_refusal(((struct daemon *)user)->procfs, uid, pid, reason);
 }
 
-static int start_procfs(struct daemon *d, int fd, unsigned pid_bits)
+static int start_procfs(struct daemon *d, unsigned pid_bits)
 {
 	struct channel_conf conf = { .loop = &d->loop,
-				     .fd = fd,
+				     .fd = d->held->fds[HELD_PROC],
+				     .pending_fd = MAX(d->held->fds[HELD_PROC_PENDING], 0),
 				     .ops = &d->proc.ops,
 				     .max_io = SUBTREE_MAX_IO,
 				     .user = &d->proc,
@@ -219,12 +250,23 @@ static int start_procfs(struct daemon *d, int fd, unsigned pid_bits)
 		r = channel_new(&conf, &d->proc.channel);
 	if (r != -EOPNOTSUPP)
 		return r;
-	/* Before Linux 6.9 this is reached only when the files are unmounted already. Their last changes still have to be sent. */
+	/* This is reached only when the files are unmounted already. Their last changes still have to be sent. */
 	d->nr_mounts--;
 	return 0;
 }
 
 /* ---- start ---- */
+
+static int start_device(struct daemon *d)
+{
+	const struct syncdev_conf conf = { .loop = &d->loop,
+					   .fd = d->held->fds[HELD_BACKING],
+					   .pending_fd = d->held->fds[HELD_BACKING_PENDING],
+					   .device = device_of(d->held),
+					   .kept = kept_next(d->mount.kept, KEPT_SYNCDEV, 0, NULL) };
+
+	return conf.device < 0 ? conf.device : device_sync_new(&d->mount, conf, &d->device_sync);
+}
 
 static void start_signals(struct daemon *d)
 {
@@ -240,6 +282,8 @@ static void start_signals(struct daemon *d)
 static void tear_down(struct daemon *d)
 {
 	channel_free(d->proc.channel);
+	kernel_wait_stop(&d->mount);
+	device_sync_free(d->device_sync);
 	mount_release(&d->mount);
 	procfs_free(d->procfs);
 	heap_release(&d->heap);
@@ -251,15 +295,15 @@ static void tear_down(struct daemon *d)
 }
 
 /*
- * A daemon has died, and this kernel does not repeat what it left unanswered, so the mount has to end. But programs were told that
- * their changes are made, so those go to the servers first. Requests wait in the kernel meanwhile.
+ * A daemon of version 0.4.0 has died, and neither it nor this kernel has kept what it left unanswered, so the mount has to end. But
+ * programs were told that their changes are made, so those go to the servers first. Requests wait in the kernel meanwhile.
  */
 static _Noreturn void send_changes_and_end(struct daemon *d)
 {
 	const char *dir = d->mount.conf.dir;
 
-	log_error("mount", "the daemon of %s has died, and before Linux 6.9 no other can take over: the mount ends when its "
-		  "last changes are written back", dir);
+	log_error("mount", "the daemon of %s has died, and its version lets no other take over on this kernel: the mount ends when "
+		  "its last changes are written back", dir);
 	d->has_unmounted = true; /* so a second SIGTERM limits the wait, as it does after an unmounting */
 	start_signals(d);
 	mount_shutdown(&d->mount);
@@ -269,7 +313,7 @@ static _Noreturn void send_changes_and_end(struct daemon *d)
 	_exit(HELD_OVER);
 }
 
-int serve(struct mount_conf *conf, int proc_fd, unsigned pid_bits)
+int serve(struct mount_conf *conf, const struct held *held, unsigned pid_bits, const char *program)
 {
 	bool again = kept_head(conf->kept)->fs_init.len;
 	struct daemon *d = calloc(1, sizeof(*d));
@@ -279,6 +323,11 @@ int serve(struct mount_conf *conf, int proc_fd, unsigned pid_bits)
 	prctl(PR_SET_IO_FLUSHER, 1, 0, 0, 0);
 	if (r == 0) {
 		d->nr_mounts = 2;
+		d->held = held;
+		d->program = program;
+		conf->fd = held->fds[HELD_FS];
+		conf->pending_fd = MAX(held->fds[HELD_FS_PENDING], 0);
+		conf->has_syncdev = held->fds[HELD_DEVICE] >= 0;
 		conf->loop = &d->loop;
 		conf->gone = on_fs_gone;
 		conf->removed = on_removed;
@@ -288,7 +337,9 @@ int serve(struct mount_conf *conf, int proc_fd, unsigned pid_bits)
 	if (r == 0 && !d->mount.channel)
 		send_changes_and_end(d);
 	if (r == 0)
-		r = start_procfs(d, proc_fd, pid_bits);
+		r = start_procfs(d, pid_bits);
+	if (r == 0 && conf->has_syncdev)
+		r = start_device(d);
 	if (r == 0)
 		r = undo_tag_start(&d->mount);
 	if (r == 0)

@@ -140,18 +140,6 @@ static void import_path(const char *name, char path[PATH_MAX])
 	unsetenv(name);
 }
 
-/* With the last descriptor the kernel fails all requests, so the unmounting waits for none. */
-static void close_devices(void)
-{
-	const char *held = getenv(HELD_ENV);
-	int fs_fd, proc_fd;
-
-	if (held && sscanf(held, "%d,%d", &fs_fd, &proc_fd) == 2) {
-		close(fs_fd);
-		close(proc_fd);
-	}
-}
-
 int startup_import(struct startup *s)
 {
 	int fds[2];
@@ -166,7 +154,7 @@ int startup_import(struct startup *s)
 	return 0;
 }
 
-static void describe_end(int error, int status, char cause[STARTUP_CAUSE_MAX])
+void startup_describe_end(int error, int status, char cause[STARTUP_CAUSE_MAX])
 {
 	if (error == -ETIMEDOUT)
 		snprintf(cause, STARTUP_CAUSE_MAX, "the daemon did not start within %d s",
@@ -198,9 +186,9 @@ bool startup_await_daemon(struct startup *s, pid_t daemon)
 	kill(daemon, SIGKILL);
 	waitpid(daemon, &status, 0);
 	if (r < 0)
-		describe_end(r, status, cause);
+		startup_describe_end(r, status, cause);
 failed:
-	close_devices();
+	held_close_imported();
 	startup_fail(s, cause);
 	return false;
 }

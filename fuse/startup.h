@@ -21,6 +21,9 @@ struct startup {
 	char dir[PATH_MAX], proc_dir[PATH_MAX];
 };
 
+/* Why a daemon gave no outcome: ERROR is -ETIMEDOUT, or else STATUS is from waitpid(2). */
+void startup_describe_end(int error, int status, char cause[STARTUP_CAUSE_MAX]);
+
 /* ---- the command ---- */
 
 /* IS_FORKING: the holder will be a child, not the command itself. 0 or -errno. */

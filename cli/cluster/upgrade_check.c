@@ -28,7 +28,7 @@ static int add_program(json_t *list, const struct config_node *node, const struc
 		return add(list, node, "mount", p->pid,
 			   json_sprintf("the mount%s%s runs an old %s (pid %u)",
 					*subject ? " " : "", subject, name, p->pid),
-			   "send that process SIGHUP; before Linux 6.9, unmount and mount again");
+			   "send that process SIGHUP; if it stays, unmount and mount again");
 	case OLD_JOB:
 		return add(list, node, "job", p->pid,
 			   json_sprintf("%s%s uses an old %s (pid %u)",

@@ -41,7 +41,7 @@ int cmd_sync(int argc, char **argv)
 
 	cli_parse(argc, argv, NULL, parse,
 		  "Returns when all changes made through this machine's mount of the cluster are on the disks of all replicas.\v"
-		  "PATH is any file of the mount [" MOUNT_POINT "]. On most kernels sync(1) does this only if the mount has the option syncfs.",
+		  "PATH is any file of the mount [" MOUNT_POINT "]. sync(1) does the same, unless the mount has the option nosyncfs.",
 		  &path);
 	if (getxattr(path, BARRIER_SYNC_XATTR, NULL, 0) == 0)
 		return 0;

@@ -11,7 +11,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
-#include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
@@ -31,20 +30,16 @@ enum { TRIES = 100 };
  */
 enum { PAUSE_US = 20000, TRIES_IN_USE = 10, TRIES_GOING = 500 };
 
-bool blkdev_hears_syncfs(const char *release)
-{
-	return strverscmp(release, "6.18") >= 0;
-}
-
 /* It becomes the name of a link. */
 bool blkdev_can_show(const char *source)
 {
 	return *source && *source != '.' && !strchr(source, '/') && strlen(source) <= NAME_MAX;
 }
 
+/* With direct I/O a request does not wait for earlier ones, such as a WRITE that lasts as long as a failover. */
 static int take(int number, int contents)
 {
-	const struct loop_config config = { .fd = (unsigned)contents, .info.lo_flags = LO_FLAGS_AUTOCLEAR };
+	const struct loop_config config = { .fd = (unsigned)contents, .info.lo_flags = LO_FLAGS_AUTOCLEAR | LO_FLAGS_DIRECT_IO };
 	_cleanup_close_ int device = -1;
 	char path[32];
 
@@ -101,29 +96,17 @@ static unsigned minors_per_device(void)
 	return (unsigned)text_file_number("/sys/module/loop/parameters/max_part", "", 10) + 1;
 }
 
-/* DEV 0: any. */
-static int new_device(dev_t dev)
+int blkdev_new(int backing, dev_t dev)
 {
-	_cleanup_close_ int contents = memfd_create("cfs-syncfs", MFD_CLOEXEC);
-	_cleanup_close_ int control = contents < 0 ? -1 : open_control();
+	_cleanup_close_ int control = open_control();
 	unsigned minors;
 
 	if (control < 0)
 		return -errno;
 	if (!dev)
-		return take_free(control, contents);
+		return take_free(control, backing);
 	minors = minors_per_device();
-	return minor(dev) % minors ? -ERANGE : take_numbered(control, (int)(minor(dev) / minors), contents);
-}
-
-int blkdev_new(void)
-{
-	return new_device(0);
-}
-
-int blkdev_new_numbered(dev_t dev)
-{
-	return new_device(dev);
+	return minor(dev) % minors ? -ERANGE : take_numbered(control, (int)(minor(dev) / minors), backing);
 }
 
 void blkdev_remove_unused(void)

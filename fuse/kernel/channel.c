@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Each time the fd is readable, requests are taken until there is none or BURST were; handlers never block, so the
- * loop comes round. The receive buffer is as large as the largest write; pages of it that are never used cost nothing.
+ * loop comes round. The receive buffer is as large as the largest write.
  */
 #include "fuse/kernel/channel.h"
 
@@ -18,10 +18,12 @@
 #include "common/fault.h"
 #include "common/log.h"
 #include "fuse/kernel/handshake.h"
+#include "fuse/kernel/pending.h"
 #include "fuse/kernel/statx.h"
 
 #define BURST 64
 #define QUEUED_MAX 4096u
+#define TRIM_MS 1000
 #define HEADERS_MAX 4096u /* before the data of a write */
 #ifndef FUSE_NOTIFY_RESEND_CODE
 #define FUSE_NOTIFY_RESEND_CODE 7 /* FUSE_NOTIFY_RESEND, newer than our headers */
@@ -32,6 +34,8 @@ struct channel {
 	struct channel_conf conf;
 	struct fuse_session *se;
 	uv_poll_t poll;
+	struct pending *pending; /* NULL: the kernel repeats requests, or nobody takes over */
+	uv_timer_t timer;	 /* for that */
 	struct fuse_buf buf;
 	channel_watcher watcher;
 	void *watcher_ctx;
@@ -45,12 +49,18 @@ struct channel {
 	bool expires_names;
 	bool has_acls;
 	bool is_gone;
+	unsigned nr_closed; /* of its two handles */
 	bool behind; /* an earlier daemon's requests are still coming */
 };
 
 struct fuse_session *channel_session(struct channel *ch)
 {
 	return ch->se;
+}
+
+static size_t request_max(const struct channel *ch)
+{
+	return ch->conf.max_io + HEADERS_MAX;
 }
 
 /* ---- the first request ---- */
@@ -97,7 +107,11 @@ static int answer_init(struct channel *ch, const void *request, size_t len)
 	in.arg.flags = out.flags;
 	in.arg.flags2 = out.flags2;
 	fuse_session_process_buf(ch->se, &(struct fuse_buf){ .mem = &in, .size = sizeof(in) });
-	return fuse_session_exited(ch->se) ? -EPROTONOSUPPORT : 0;
+	if (fuse_session_exited(ch->se))
+		return -EPROTONOSUPPORT;
+	if (!ch->conf.pending_fd || ch->offered & FUSE_HAS_RESEND)
+		return 0;
+	return pending_new(ch->conf.pending_fd, ch->conf.fd, request_max(ch), &ch->pending);
 }
 
 /* ---- requests ---- */
@@ -123,9 +137,9 @@ static bool may_be_background(uint32_t opcode)
 }
 
 /* Those come before all others, but for what nobody waits for. */
-static bool is_late(const struct fuse_in_header *in)
+static bool is_late(const struct fuse_in_header *in, uint64_t unique)
 {
-	return (in->unique & CHANNEL_AGAIN) || !needs_answer(in);
+	return (unique & CHANNEL_AGAIN) || !needs_answer(in);
 }
 
 void channel_watch(struct channel *ch, channel_watcher watcher, void *ctx)
@@ -176,27 +190,50 @@ static void make_fsyncdir(struct fuse_buf *buf)
 	memset(in + 1, 0, sizeof(struct fuse_fsync_in));
 }
 
-static int receive(struct channel *ch)
+/* A page fault in the read of a daemon that is being killed would fail the request with EIO, so all pages are there before. */
+static void *new_buffer(size_t size)
 {
-	size_t size = ch->conf.max_io + HEADERS_MAX;
+	volatile char *buf = malloc(size);
+	size_t page = (size_t)getpagesize();
+
+	for (size_t at = 0; buf && at < size + page; at += page)
+		buf[MIN(at, size - 1)] = 0;
+	return (void *)(uintptr_t)buf;
+}
+
+static ssize_t read_request(struct channel *ch, bool *ret_is_again)
+{
 	ssize_t n;
 
-	if (!ch->buf.mem && !(ch->buf.mem = malloc(size)))
+	if (ch->pending)
+		return pending_read(ch->pending, ch->buf.mem, ret_is_again);
+	n = read(ch->conf.fd, ch->buf.mem, request_max(ch));
+	return n < 0 ? -errno : n;
+}
+
+static int receive(struct channel *ch, uint64_t *ret_unique)
+{
+	bool is_again = false;
+	ssize_t n;
+
+	if (!ch->buf.mem && !(ch->buf.mem = new_buffer(request_max(ch))))
 		return -ENOMEM;
 	/* ENOENT: the request was interrupted while it was being read. */
 	do
-		n = read(ch->conf.fd, ch->buf.mem, size);
-	while (n < 0 && (errno == ENOENT || errno == EINTR));
-	if (n < 0)
-		return -errno;
+		n = read_request(ch, &is_again);
+	while (n == -ENOENT || n == -EINTR);
+	if (n < (ssize_t)sizeof(struct fuse_in_header))
+		return n < 0 ? (int)n : -EIO;
 	ch->buf.size = (size_t)n;
-	return ch->buf.size < sizeof(struct fuse_in_header) ? -EIO : 0;
+	*ret_unique = ((const struct fuse_in_header *)ch->buf.mem)->unique | (is_again ? CHANNEL_AGAIN : 0);
+	return 0;
 }
 
 /* 0; -EAGAIN: there is no request; any other error ends the mount. */
 static int take_one(struct channel *ch)
 {
-	int r = receive(ch);
+	uint64_t unique = 0;
+	int r = receive(ch, &unique);
 	const struct fuse_in_header *in = ch->buf.mem;
 
 	if (r < 0)
@@ -212,7 +249,7 @@ static int take_one(struct channel *ch)
 	ch->is_statx = in->opcode == STATX_OPCODE && ch->conf.has_files;
 	if (ch->is_statx)
 		((struct fuse_in_header *)ch->buf.mem)->opcode = FUSE_GETATTR;
-	if (ch->behind && !is_late(in)) {
+	if (ch->behind && !is_late(in, unique)) {
 		ch->behind = false;
 		if (ch->conf.caught_up)
 			ch->conf.caught_up(ch->conf.user);
@@ -220,7 +257,7 @@ static int take_one(struct channel *ch)
 	log_debug("channel", "request %u of thread %u", in->opcode, in->pid);
 	if (ch->watcher)
 		tell_watcher(ch, in);
-	ch->processing = in->unique;
+	ch->processing = unique;
 	ch->opcode = in->opcode;
 	ch->waiter = needs_answer(in) && !may_be_background(in->opcode) ? in->pid : 0;
 	fuse_session_process_buf(ch->se, &ch->buf);
@@ -243,7 +280,7 @@ static int take_over(struct channel *ch)
 	int r = answer_init(ch, ch->conf.init->bytes, ch->conf.init->len);
 
 	ch->behind = true;
-	if (r == 0 && write(ch->conf.fd, &again, sizeof(again)) < 0)
+	if (r == 0 && !ch->pending && write(ch->conf.fd, &again, sizeof(again)) < 0)
 		r = errno == EINVAL ? -EOPNOTSUPP : -errno;
 	return r;
 }
@@ -257,6 +294,8 @@ static int begin(struct channel *ch)
 	return r == 0 || r == -EAGAIN || is_unmounted(ch) ? 0 : r;
 }
 
+static void on_timer(uv_timer_t *timer);
+
 /* False: there was no request. */
 static bool serve_one(struct channel *ch)
 {
@@ -266,7 +305,20 @@ static bool serve_one(struct channel *ch)
 		log_error("channel", "cannot read requests from /dev/fuse: %s", strerror(-r));
 	if (r < 0 && r != -EAGAIN)
 		set_gone(ch);
+	else if (ch->pending && pending_has_copies(ch->pending) && !uv_is_active((uv_handle_t *)&ch->timer))
+		uv_timer_start(&ch->timer, on_timer, TRIM_MS, TRIM_MS);
 	return r == 0;
+}
+
+/* Serves the requests that earlier daemons have left, which do not make the descriptor readable. */
+static void on_timer(uv_timer_t *timer)
+{
+	struct channel *ch = timer->data;
+
+	while (pending_has_left(ch->pending) && serve_one(ch))
+		;
+	if (!pending_trim(ch->pending))
+		uv_timer_stop(timer);
 }
 
 static void on_readable(uv_poll_t *poll, int status, int events)
@@ -344,9 +396,9 @@ bool channel_has_acls(const struct channel *ch)
 	return ch->has_acls;
 }
 
-bool channel_resends(const struct channel *ch)
+bool channel_is_unmounted(const struct channel *ch)
 {
-	return ch->offered & FUSE_HAS_RESEND;
+	return ch->opcode == FUSE_DESTROY;
 }
 
 bool channel_expires_names(const struct channel *ch)
@@ -393,6 +445,14 @@ static int start_session(struct channel *ch)
 	return -EPROTONOSUPPORT;
 }
 
+static void destroy(struct channel *ch)
+{
+	fuse_session_destroy(ch->se);
+	pending_free(ch->pending);
+	free(ch->buf.mem);
+	free(ch);
+}
+
 int channel_new(const struct channel_conf *conf, struct channel **ret_ch)
 {
 	struct channel *ch = calloc(1, sizeof(*ch));
@@ -411,24 +471,24 @@ int channel_new(const struct channel_conf *conf, struct channel **ret_ch)
 	if (r == 0)
 		r = uv_poll_init(conf->loop, &ch->poll, conf->fd);
 	if (r < 0) {
-		fuse_session_destroy(ch->se);
-		free(ch->buf.mem);
-		free(ch);
+		destroy(ch);
 		return r;
 	}
-	ch->poll.data = ch;
+	uv_timer_init(conf->loop, &ch->timer);
+	ch->poll.data = ch->timer.data = ch;
+	if (ch->pending)
+		uv_timer_start(&ch->timer, on_timer, 0, TRIM_MS);
 	*ret_ch = ch;
 	uv_poll_start(&ch->poll, UV_READABLE, on_readable);
 	return 0;
 }
 
-static void poll_closed(uv_handle_t *h)
+static void handle_closed(uv_handle_t *h)
 {
 	struct channel *ch = h->data;
 
-	fuse_session_destroy(ch->se);
-	free(ch->buf.mem);
-	free(ch);
+	if (++ch->nr_closed == 2)
+		destroy(ch);
 }
 
 void channel_free(struct channel *ch)
@@ -436,5 +496,6 @@ void channel_free(struct channel *ch)
 	if (!ch)
 		return;
 	ch->is_gone = true;
-	uv_close((uv_handle_t *)&ch->poll, poll_closed);
+	uv_close((uv_handle_t *)&ch->poll, handle_closed);
+	uv_close((uv_handle_t *)&ch->timer, handle_closed);
 }

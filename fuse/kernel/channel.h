@@ -37,6 +37,8 @@ struct channel_conf {
 	void (*gone)(void *user);
 	/* In memory that outlives the daemon (kept.h); NULL: the mount ends with it. */
 	struct channel_init *init;
+	/* With that: the memory of pending.h, for a kernel that cannot repeat requests; borrowed. 0: there is none. */
+	int pending_fd;
 	/* Called once if there was a daemon before, when all it left unanswered has come again; may be NULL. */
 	void (*caught_up)(void *user);
 	/* For the watcher: has the handler of this request returned without an answer? May be NULL. */
@@ -54,7 +56,7 @@ struct channel_request {
 typedef void (*channel_watcher)(void *ctx, const struct channel_request *rq);
 
 /*
- * Begins to serve, or goes on. 0 or -errno; -EOPNOTSUPP: this kernel does not say again what an earlier daemon had heard;
+ * Begins to serve, or goes on. 0 or -errno; -EOPNOTSUPP: the requests that an earlier daemon had read are lost;
  * -EPROTONOSUPPORT: libfuse has refused the session.
  */
 int channel_new(const struct channel_conf *conf, struct channel **ret_ch);
@@ -85,8 +87,8 @@ bool channel_is_statx(const struct channel *ch);
 bool channel_maps_direct(const struct channel *ch);
 /* Does the kernel evaluate ACLs (FUSE_POSIX_ACL)? That is fixed for the life of the mount. */
 bool channel_has_acls(const struct channel *ch);
-/* Can another daemon take over, because the kernel repeats unanswered requests (FUSE_HAS_RESEND, Linux 6.9)? */
-bool channel_resends(const struct channel *ch);
+/* Has the kernel announced an unmount (FUSE_DESTROY)? Only a mount on a device does, and an aborted one does not. */
+bool channel_is_unmounted(const struct channel *ch);
 /* Can a name be made to expire without being taken out of the kernel's tree (FUSE_EXPIRE_ONLY)? */
 bool channel_expires_names(const struct channel *ch);
 /* Is the request being processed of a kind that is never sent in the background? Then it is its thread's latest. */

@@ -5,12 +5,6 @@
 
 /* The protocol of libfuse 3.14, the oldest version that has to decode the requests. */
 #define PROTOCOL_MINOR 38
-/*
- * The kernel counts read-ahead, write-back and asynchronous I/O for the whole mount, so what waits
- * in a tree without a server must leave room for the others. A waiting read costs the daemon
- * little, but a write up to 1 MiB, which forbids many more.
- */
-#define BACKGROUND_MAX 512
 
 static uint64_t wanted(void)
 {
@@ -42,8 +36,8 @@ struct fuse_init_out handshake_answer(const struct fuse_init_in *in, uint32_t ma
 		.max_readahead = HANDSHAKE_READS_AHEAD * max_io,
 		.flags = (uint32_t)flags,
 		.flags2 = (uint32_t)(flags >> 32),
-		.max_background = BACKGROUND_MAX,
-		.congestion_threshold = BACKGROUND_MAX * 3 / 4,
+		.max_background = HANDSHAKE_BACKGROUND_MAX,
+		.congestion_threshold = HANDSHAKE_BACKGROUND_MAX * 3 / 4,
 		.max_write = max_io,
 		.time_gran = 1,
 		.max_pages = (uint16_t)((max_io - 1) / (uint32_t)getpagesize() + 1),

@@ -12,6 +12,12 @@
 
 /* With fewer requests of the largest size, the server and the mount would work in turns. */
 enum { HANDSHAKE_READS_AHEAD = 2 };
+/*
+ * The kernel counts read-ahead, write-back and asynchronous I/O for the whole mount, so what waits
+ * in a tree without a server must leave room for the others. A waiting read costs the daemon
+ * little, but a write up to 1 MiB, which forbids many more.
+ */
+enum { HANDSHAKE_BACKGROUND_MAX = 512 };
 
 /* Released kernels define these, but the oldest headers that we build with do not. */
 #ifndef FUSE_HAS_EXPIRE_ONLY

@@ -184,6 +184,9 @@ static void ll_fsyncdir(fuse_req_t req, fuse_ino_t ino, int datasync, struct fus
 {
 	if (mount_of(req)->conf.is_snapshot)
 		reply_raw_err(req, 0);
+	/* After ENOSYS the kernel stops sending FUSE_SYNCFS, and reports no error. */
+	else if (channel_syncs_all(mount_of(req)->channel) && mount_of(req)->conf.has_syncdev)
+		fuse_reply_err(req, ENOSYS);
 	else if (channel_syncs_all(mount_of(req)->channel))
 		settle_op_syncfs(req, ino);
 	else

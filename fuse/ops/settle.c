@@ -131,13 +131,36 @@ static void note_outcome(struct request *rq, int status)
 	if (!status && t->nr_synced < rq->nr_changes)
 		t->nr_synced = rq->nr_changes;
 	if (!rq->failure && !client_is_gone(t->client))
-		rq->failure = status ? status : nr_losses(t) != rq->off ? -EIO : 0;
+		rq->failure = status ? status : rq->freq && nr_losses(t) != rq->off ? -EIO : 0;
 }
 
 /* No user takes the news away from root. */
-static uint64_t *nr_told_to(const struct request *rq, struct fstree *t)
+static uint64_t *nr_told_to(bool is_root, const struct fstree *t)
 {
-	return request_cred(rq).uid ? &t->kept->nr_told : &t->kept->nr_told_root;
+	return is_root ? &t->kept->nr_told_root : &t->kept->nr_told;
+}
+
+uint64_t settle_losses(const struct mount *m)
+{
+	uint64_t nr = 0;
+
+	for (const struct fstree *t = m->trees; t; t = t->next)
+		nr += nr_losses(t);
+	return nr;
+}
+
+bool settle_has_untold_loss(const struct mount *m, bool to_root)
+{
+	for (const struct fstree *t = m->trees; t; t = t->next)
+		if (!client_is_gone(t->client) && nr_losses(t) != *nr_told_to(to_root, t))
+			return true;
+	return false;
+}
+
+void settle_note_told(struct mount *m, bool to_root)
+{
+	for (struct fstree *t = m->trees; t; t = t->next)
+		t->kept->nr_told = *nr_told_to(to_root, t) = nr_losses(t);
 }
 
 /* sync(2) has no result, so a loss that it has met is still to be told to the next one who can hear it. */
@@ -148,19 +171,22 @@ static void tell_of_losses(void *ctx, int status)
 
 	(void)status;
 	if (!rq->is_syncfs || (caller_system_call(request_thread(rq), &call) == 0 && call.number == SYS_syncfs))
-		for (struct fstree *t = rq->t->m->trees; t; t = t->next)
-			t->kept->nr_told = *nr_told_to(rq, t) = nr_losses(t);
+		settle_note_told(rq->t->m, !request_cred(rq).uid);
 	reply_err(rq, -EIO);
 }
 
 static void answer_sync(struct request *rq)
 {
-	if (!rq->failure && !rq->is_syncfs)
+	if (!rq->freq) {
+		rq->synced(rq->handle, rq->failure);
+		request_free(rq);
+	} else if (!rq->failure && !rq->is_syncfs) {
 		reply_xattr(rq, "", 0, rq->size);
-	else if (rq->failure != -EIO)
+	} else if (rq->failure != -EIO) {
 		reply_err(rq, rq->failure);
-	else if (!rq->is_syncfs || begin(rq->t->m, ships_send, request_thread(rq), FALL_ASLEEP_MS, tell_of_losses, rq) < 0)
+	} else if (!rq->is_syncfs || begin(rq->t->m, ships_send, request_thread(rq), FALL_ASLEEP_MS, tell_of_losses, rq) < 0) {
 		tell_of_losses(rq, 0);
+	}
 }
 
 static void sync_trees(struct request *rq, struct fstree *t);
@@ -177,7 +203,7 @@ static void sync_trees(struct request *rq, struct fstree *t)
 {
 	for (; t; t = t->next) {
 		request_move(rq, t);
-		rq->off = *nr_told_to(rq, t);
+		rq->off = rq->freq ? *nr_told_to(!request_cred(rq).uid, t) : 0;
 		rq->nr_changes = t->nr_changes;
 		if (!rq->is_syncfs || t->nr_synced != t->nr_changes) {
 			rq->msg.fsync = (struct msg_fsync_req){ .ino = 0 };
@@ -187,6 +213,19 @@ static void sync_trees(struct request *rq, struct fstree *t)
 		note_outcome(rq, 0);
 	}
 	answer_sync(rq);
+}
+
+int settle_sync(struct mount *m, void (*done)(void *ctx, int status), void *ctx)
+{
+	struct request *rq = request_own(m->top, 0);
+
+	if (!rq)
+		return -ENOMEM;
+	rq->is_syncfs = true;
+	rq->synced = done;
+	rq->handle = ctx;
+	sync_trees(rq, m->trees);
+	return 0;
 }
 
 void settle_op_syncfs(fuse_req_t req, fuse_ino_t ino)

@@ -12,7 +12,17 @@ int settle_ships(struct mount *m, uint32_t ms, void (*done)(void *ctx, int statu
 /* Those that still wait end with -ESHUTDOWN. */
 void settle_stop(struct mount *m);
 
-/* sync(2) and syncfs(2). The first comes for every mount of the machine, so only trees with changes that are not durable ask their server. */
+/*
+ * For sync(2) and syncfs(2): makes all changes so far durable, and then calls DONE, perhaps at once. The first comes for every mount of the
+ * machine, so only trees with changes that are not durable ask their server. Losses are no failure here. 0, or -ENOMEM: it does not.
+ */
+int settle_sync(struct mount *m, void (*done)(void *ctx, int status), void *ctx);
+/* The number of losses in all trees. */
+uint64_t settle_losses(const struct mount *m);
+/* Is there one that no sync of everything has reported to root, or if not TO_ROOT to anybody? */
+bool settle_has_untold_loss(const struct mount *m, bool to_root);
+void settle_note_told(struct mount *m, bool to_root);
+/* FUSE_SYNCFS, for a mount on a device that has no syncdev.h: the same, and a report of losses. */
 void settle_op_syncfs(fuse_req_t req, fuse_ino_t ino);
 
 /* getxattr(2) of the four names. */

@@ -7,6 +7,7 @@
 
 #include "common/process/handle.h"
 #include "fuse/kernel/caller.h"
+#include "fuse/kernel/handshake.h"
 #include "fuse/state/request.h"
 
 /* A thread that does not get a processor cannot use its answer either, so it is given long. */
@@ -28,6 +29,7 @@ struct kernel_wait {
 	uint64_t mark; /* This is for caller_went_on(). */
 	uint64_t ino;
 	enum closes_step step;
+	unsigned nr_rounds; /* of kernel_wait_stores() that have found the queue short */
 	uint64_t last_serial; /* Later requests are not waited for. */
 	struct kernel_wait *prev, *next;
 };
@@ -50,7 +52,7 @@ static void on_timer(uv_timer_t *timer)
 		end(w, -ETIMEDOUT);
 }
 
-static int begin(const struct kernel_wait *what, uint32_t first_ms, uint32_t limit_ms)
+static int begin(const struct kernel_wait *what, uint32_t first_ms, uint64_t limit_ms)
 {
 	struct kernel_wait *w = malloc(sizeof(*w));
 
@@ -121,6 +123,47 @@ int kernel_wait_closes(struct fstree *t, uint64_t ino, kernel_wait_done done, vo
 	};
 
 	return begin(&w, 0, CLOSES_MS);
+}
+
+/* ---- stores into mapped files ---- */
+
+static bool has_store(const struct mount *m, uint64_t last_serial)
+{
+	for (const struct request *rq = m->requests; rq && rq->serial <= last_serial;
+	     rq = rq->newer)
+		if (is_io(rq) && rq->is_store)
+			return true;
+	return false;
+}
+
+/*
+ * The kernel holds a WRITE back while it has too many requests under way, or an earlier WRITE of
+ * the same page. So each round takes the queue and waits for what came, until one has found no
+ * store, or two have found few requests.
+ */
+static bool stores_are_over(struct kernel_wait *w)
+{
+	const struct mount *m = w->t->m;
+	uint64_t nr_stores = m->nr_stores, nr_queued = m->last_serial;
+
+	if (has_store(m, w->last_serial))
+		return false;
+	if (w->nr_rounds == 2)
+		return true;
+	for (const struct request *rq = m->requests; rq; rq = rq->newer)
+		nr_queued -= is_io(rq);
+	take_queue(w, AWAIT_IO);
+	nr_queued = m->last_serial - nr_queued;
+	w->nr_rounds += nr_queued < HANDSHAKE_BACKGROUND_MAX;
+	return nr_queued < HANDSHAKE_BACKGROUND_MAX && nr_stores == m->nr_stores &&
+	       !has_store(m, w->last_serial);
+}
+
+int kernel_wait_stores(struct fstree *t, kernel_wait_done done, void *ctx)
+{
+	struct kernel_wait w = { .t = t, .is_over = stores_are_over, .done = done, .ctx = ctx };
+
+	return begin(&w, 0, INT64_MAX);
 }
 
 /* ---- callers ---- */

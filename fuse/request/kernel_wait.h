@@ -17,6 +17,11 @@ typedef void (*kernel_wait_done)(void *ctx, int status);
  * files of INO that are closed by now have no locks any more, neither here nor at the server.
  */
 int kernel_wait_closes(struct fstree *t, uint64_t ino, kernel_wait_done done, void *ctx);
+/*
+ * Before Linux 6.16, sync(2) only queues the pages of mapped files. This waits until the WRITEs of
+ * the whole mount that are queued by now have been answered. It has no time limit.
+ */
+int kernel_wait_stores(struct fstree *t, kernel_wait_done done, void *ctx);
 /* THREAD has sent a request. This waits until it sleeps, for only then /proc has its call. */
 int kernel_wait_asleep(struct fstree *t, uint32_t thread, kernel_wait_done done, void *ctx);
 /*

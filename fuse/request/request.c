@@ -209,7 +209,7 @@ static int give_up_on_object(struct request *rq)
 	warn_of_wait(rq, now);
 	if (rq->op.core.given_up || is_abandoned(rq))
 		return -EINTR;
-	return !rq->freq || (soft_ms && now >= rq->remote_ms + soft_ms) ? -EIO : 0;
+	return (!rq->freq && !rq->is_syncfs) || (soft_ms && now >= rq->remote_ms + soft_ms) ? -EIO : 0;
 }
 
 static void on_done(struct client_op *op, int status, const void *rep)

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/array.h"
+#include "fuse/kernel/syncdev.h"
 #include "fuse/restart/cargo.h"
 
 #define FORMAT UINT64_C(0x4346534b00000006) /* "CFSK", 6: never raised, see kept_layout.c */
@@ -32,6 +33,7 @@ static const struct {
 	[KEPT_CARGO] = { sizeof(struct cargo), 8 * OWN_SHIPS_MAX, sizeof(struct cargo) - offsetof(struct cargo, keys) },
 	[KEPT_VIEW] = { sizeof(struct kept_view), (1 << (63 - JUNCTION_INO_BITS)) - 1 },
 	[KEPT_LARGE_CARGO] = { LARGE_CARGO_SIZE, 4 * OWN_SHIPS_MAX, LARGE_CARGO_SIZE - offsetof(struct cargo, keys) },
+	[KEPT_SYNCDEV] = { sizeof(struct syncdev_kept), 1 },
 };
 
 enum { FORGOTTEN_MAX = 65536 };

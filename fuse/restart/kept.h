@@ -59,7 +59,9 @@ struct kept_head {
 };
 
 /* Tables of records. Each record belongs to one filesystem. */
-enum kept_kind { KEPT_TREE, KEPT_INODE, KEPT_DIR, KEPT_LOCK, KEPT_LOCK_USER, KEPT_CARGO, KEPT_VIEW, KEPT_LARGE_CARGO, KEPT_KINDS };
+enum kept_kind { KEPT_TREE, KEPT_INODE, KEPT_DIR, KEPT_LOCK, KEPT_LOCK_USER, KEPT_CARGO, KEPT_VIEW, KEPT_LARGE_CARGO,
+		 KEPT_SYNCDEV, KEPT_KINDS };
+#define KEPT_NO_FS UINT32_MAX /* That of the one KEPT_SYNCDEV. */
 
 struct kept_inode {
 	uint64_t ino;

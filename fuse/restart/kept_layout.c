@@ -8,6 +8,7 @@
  */
 #include <stddef.h>
 
+#include "fuse/kernel/syncdev.h"
 #include "fuse/restart/cargo.h"
 #include "fuse/restart/kept.h"
 
@@ -84,6 +85,9 @@ AT(struct kept_view, snapshot, 4);
 AT(struct kept_view, top, 8);
 AT(struct kept_view, nr_lookups, 16);
 AT(struct kept_view, slot, 24);
+
+SIZE(struct syncdev_kept, 260);
+AT(struct syncdev_kept, latest, 256);
 
 SIZE(struct wire_attr, 96);
 

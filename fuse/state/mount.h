@@ -32,6 +32,8 @@ struct mount_conf {
 	const char *name;	     /* tells the servers' administrator who this is */
 	const char *dir;
 	int fd;		   /* /dev/fuse */
+	int pending_fd;	   /* as in struct channel_conf */
+	bool has_syncdev;  /* It hears of sync(2) through its device (syncdev.h). */
 	uint64_t soft_ms;  /* 0: hard */
 	struct rdma_host *rdma; /* NULL: TCP only */
 	unsigned nr_transfer_threads; /* fs/objects/transfer.h */
@@ -72,6 +74,7 @@ struct mount {
 	struct kept *kept; /* what outlives the daemon */
 	uint64_t started;  /* tells this daemon from earlier ones */
 	uint64_t last_fh;
+	uint64_t nr_stores; /* requests with `is_store` so far */
 	bool warned_of_level, warned_of_acls; /* The log has said why an ACL was refused, and why one is not evaluated. */
 	bool warned_of_atime;
 	uint64_t nfs_look_ms; /* nfs_leases.c: when it looks at a caller again */

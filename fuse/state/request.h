@@ -22,6 +22,7 @@ struct request {
 	void (*succeeded)(struct request *rq, const void *rep); /* reply_after() */
 	void (*writable)(struct request *rq); /* writable_check() */
 	void (*runnable)(struct request *rq, int status); /* writable_check_run(), once it has asked */
+	void (*synced)(void *handle, int status); /* settle_sync() */
 	request_done placed; /* placement_send(), view_call() */
 	void (*interrupted)(struct request *rq); /* its caller got a signal; NULL: only SIGKILL counts */
 	uint64_t unique; /* the kernel's number of it (channel.h); 0: the mount's own */
@@ -60,6 +61,7 @@ struct request {
 	bool needs_stores; /* GETATTR: stores through mappings have to be written back first. */
 	bool others_flushed; /* Those of other mounts have been. */
 	bool in_pages; /* a READ into the kernel's pages; a write(2) through them, one of which it may hold */
+	bool is_store; /* a WRITE of the kernel's pages, for a mapping */
 	bool fills;    /* a READ into the kernel's pages */
 	bool missed_write;   /* A write(2) here has changed its bytes since it was sent. */
 	struct core_slot *kept_slot; /* of a change whose answer waits (client_keep_slot()) */

@@ -91,16 +91,16 @@ in_guest node1 sh -ec 'cd /cluster; mkdir tree $(seq -f tree/d%g 20); for d in t
 write_job
 
 step "on a loop device"
-mount_again blockdev
+mount_again rw
 check_numbers fuseblk.cfs
 check_move loop
 
 step "with inode32"
-mount_again blockdev,inode32
+mount_again inode32
 check_numbers fuseblk.cfs
 
 step "without a loop device"
-mount_again rw
+mount_again nosyncfs
 check_numbers fuse.cfs
 check_move plain
 

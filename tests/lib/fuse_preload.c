@@ -3,6 +3,7 @@
  * For LD_PRELOAD into mount.fuse.cfs: the kernel or libfuse behaves as $CFS_PRELOAD says.
  *
  *   no-resend  as Linux before 6.9: INIT lacks FUSE_HAS_RESEND, and FUSE_NOTIFY_RESEND is refused
+ *   old-holder the same, and the holder has only the descriptors of version 0.4.0
  *   refuse     libfuse refuses the descriptor of /dev/fuse
  *   refuse-2   the same for the second mount only, when the first has been answered
  *   lag        a RELEASE is read late, and /proc shows a caller as running at every third look
@@ -46,7 +47,15 @@ static bool is_device(int fd)
 
 static bool is_old_kernel(int fd)
 {
-	return is_mode("no-resend") && is_device(fd);
+	return (is_mode("no-resend") || is_mode("old-holder")) && is_device(fd);
+}
+
+__attribute__((constructor)) static void shorten_held(void)
+{
+	char *held = getenv("CFS_HELD");
+
+	for (int i = 0; is_mode("old-holder") && i < 3 && held && (held = strchr(held, ':')); i++)
+		*held = i < 2 ? ',' : '\0';
 }
 
 static bool is_syscall_file(int fd)

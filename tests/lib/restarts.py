@@ -34,6 +34,18 @@ def blocks(d):
     return n
 
 
+def bulk(d):
+    """Writes of the largest size, which take the daemon long to read."""
+    fd = os.open(d + "/bulk", os.O_RDWR | os.O_CREAT | os.O_EXCL)
+    size, n = 1 << 20, 0
+    while going():
+        data = bytes([n % 251]) * size
+        assert os.pwrite(fd, data, n % 8 * size) == size
+        assert n % 5 or os.pread(fd, size, n % 8 * size) == data, "a block is not what was written"
+        n += 1
+    return n
+
+
 def appends(d):
     """Each line once, in order."""
     f = os.open(d + "/log", os.O_WRONLY | os.O_CREAT | os.O_APPEND)
@@ -106,7 +118,7 @@ def run(worker, out):
 
 
 pids = []
-for worker in (blocks, appends, names, listing, locks):
+for worker in (blocks, bulk, appends, names, listing, locks):
     pid = os.fork()
     if pid == 0:
         run(worker, sys.stdout)

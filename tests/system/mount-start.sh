@@ -1,8 +1,9 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
-# A mount that cannot serve fails with the cause and leaves nothing behind. On a kernel before 6.9, SIGHUP does not end the
-# mount, and the daemon's death loses no acknowledged change. tests/lib/fuse_preload.c plays that kernel, and libfuse.
+# A mount that cannot serve fails with the cause and leaves nothing behind. SIGHUP does not hand a mount to a program that cannot
+# serve it. A mount of version 0.4.0 on a kernel before 6.9 ends with its daemon, but loses no acknowledged change.
+# tests/lib/fuse_preload.c plays that kernel, and libfuse.
 # shellcheck disable=SC2016
 . "$(dirname "$0")/../lib/functions.sh"
 requires_lab
@@ -42,13 +43,19 @@ on node1 sh -c 'cp "$(command -v mount.fuse.cfs)" /tmp/'
 must_fail "cannot run cfs-holder" on node1 /tmp/mount.fuse.cfs cfs /cluster
 nothing_is_left
 
-step "before Linux 6.9, SIGHUP is ignored"
-mount_as no-resend nosyncfs,log=$log
+step "SIGHUP is ignored while the installed program cannot take over"
+on node1 sh -ec 'mkdir /run/programs; cp "$(command -v mount.fuse.cfs)" "$(command -v cfs-holder)" /run/programs/'
+on node1 /run/programs/mount.fuse.cfs cfs /cluster -o log=$log
 daemon=$(on node1 pgrep -x mount.fuse.cfs)
+on node1 sh -ec 'rm /run/programs/mount.fuse.cfs; cp /bin/false /run/programs/mount.fuse.cfs'
 on node1 kill -HUP "$daemon"
-eventually 20 "the log says why" on node1 grep -q 'SIGHUP is ignored: before Linux 6.9' $log
+eventually 20 "the log says why" on node1 grep -q 'SIGHUP is ignored, because .* cannot take /cluster over' $log
 on node1 sh -c 'echo served >/cluster/after-sighup && ls /cluster/proc/ >/dev/null'
 must_be "the daemon" "$(on node1 pgrep -x mount.fuse.cfs)" "$daemon"
+on node1 umount /cluster
+eventually 20 "the holder and the daemon end" has_no_daemon
+
+mount_as old-holder nosyncfs,log=$log
 
 # The last changes leave a mount some milliseconds after they were acknowledged, so the writer itself kills the daemon.
 write_and_kill='
@@ -63,7 +70,7 @@ for server in sys.argv[3:]:
 nr_deaths_is() { [[ $(on node1 grep -c 'the daemon of /cluster has died' $log) == "$1" ]]; }
 
 for round in 1 2 3; do
-	step "before Linux 6.9, the daemon dies: round $round"
+	step "the daemon of a mount of 0.4.0 dies before Linux 6.9: round $round"
 	server=()
 	((round < 3)) || mapfile -t server < <(on node1 pgrep -x cfsd)
 	on node1 python3 -c "$write_and_kill" /cluster/$round "$(on node1 pgrep -x mount.fuse.cfs)" "${server[@]}"
@@ -73,6 +80,6 @@ for round in 1 2 3; do
 	must_fail "not connected" on node1 ls /cluster
 	on node1 umount -l /cluster
 	nothing_is_left
-	mount_as no-resend nosyncfs,log=$log
+	mount_as old-holder nosyncfs,log=$log
 	must_be "the files' sum" "$(on node1 sh -c "cd /cluster/$round && cat * | sort -n" | cksum)" "$(seq 0 199 | cksum)"
 done

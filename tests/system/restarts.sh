@@ -3,7 +3,7 @@
 #
 # The daemon of a mount is killed CFS_KILLS (15) times while programs work through it: every byte, name, lock and answer is
 # as if nothing had happened.  Then it makes place for another by itself, as for a new version; and it dies together with
-# the server of the filesystem.
+# the server of the filesystem. The kills are repeated with a kernel that does not send requests again (tests/lib/fuse_preload.c).
 . "$(dirname "$0")/../lib/functions.sh"
 requires_lab
 requires_program python3
@@ -28,13 +28,18 @@ worked() # DIRECTORY
 is_locked() { on node1 flock -n "/cluster/$1/locks/lock" true && fail "node1 got a lock that is held on node2"; true; }
 served='timeout -s KILL 120 stat /cluster >/dev/null'
 
+kill_often() # DIRECTORY
+{
+	work "$1"
+	for ((i = 0; i < kills; i++)); do
+		on node2 sh -c "sleep 0.0$((RANDOM % 100)); pkill -KILL -x mount.fuse.cfs; $served"
+		((i % 10)) || is_locked "$1"
+	done
+	worked "$1"
+}
+
 step "killed $kills times"
-work killed
-for ((i = 0; i < kills; i++)); do
-	on node2 sh -c "sleep 0.0$((RANDOM % 100)); pkill -KILL -x mount.fuse.cfs; $served"
-	((i % 10)) || is_locked killed
-done
-worked killed
+kill_often killed
 
 step "replaced 5 times"
 work replaced
@@ -43,6 +48,12 @@ for i in 1 2 3 4 5; do
 done
 is_locked replaced
 worked replaced
+
+step "killed $kills times, as on a kernel before 6.9"
+on node2 umount /cluster
+on node2 env LD_PRELOAD="$(realpath "${CFS_BUILDDIR:-$CFS_SRCDIR/build}/tests/lib/fuse_preload.so")" CFS_PRELOAD=no-resend \
+	ASAN_OPTIONS="${ASAN_OPTIONS:-}:verify_asan_link_order=0" mount.fuse.cfs cfs /cluster
+kill_often without-resend
 end_if_short "$out"
 
 step "killed with the server"

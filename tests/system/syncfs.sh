@@ -2,12 +2,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
 # syncfs(2) returns when all that the mount has changed is on the disks of all copies, and tells of what was lost.
-# sync(2) is the same request of the kernel, but for all mounts of the machine, so other tests would take part in it.
+# sync(2) would make other tests take part, so tests/guests/mount.sh has it, with the kernels of Debian.
 . "$(dirname "$0")/../lib/functions.sh"
 requires_lab
 requires_program python3
 requires_program mkfs.ext4
-linux_is_at_least 6.18 || skip "needs Linux 6.18"
+[[ -e /dev/loop-control ]] || skip "needs loop devices"
 trap lab_cleanup EXIT
 
 nodes=(node1 node2 node3)
@@ -55,7 +55,39 @@ on node3 sync -f /cluster || fail "syncfs tells a mount of a loss that has only 
 must_fail "Input/output error" on node2 sync -f /cluster
 end_if_short
 
-step "so does what an earlier daemon has changed"
+step "so do stores into a mapping, and changes while other calls are under way and the daemon dies"
+on node2 mkdir /cluster/overlapping
+on node2 python3 "$CFS_SRCDIR/tests/lib/syncs.py" write /cluster/overlapping /run/synced --kills 5
+lose_power true
+on node2 python3 "$CFS_SRCDIR/tests/lib/syncs.py" check /cluster/overlapping /run/synced
+on node2 ls /cluster/second >/dev/null
+on node2 sync -f /cluster || true # It tells of the loss of power.
+
+step "no call returns while the servers stand still, however many came before it"
+syncer=$SYNCER_PID input=${SYNCER[1]}
+exec {input}>&-
+wait "$syncer"
+coproc CALLS { lab exec node2 -- python3 -uc 'import ctypes, os, sys, threading
+fd = os.open("/cluster", os.O_RDONLY)
+os.close(os.open("/cluster/unsynced", os.O_CREAT))
+print("ready")
+for _ in sys.stdin:
+    threading.Thread(target=lambda: os.write(1, b"%d\n" % ctypes.CDLL(None).syncfs(fd))).start()'; }
+read -r -t 60 line <&"${CALLS[0]}"
+for n in "${nodes[@]}"; do on "$n" pkill -STOP -x cfsd; done
+for call in 1 2 3 4; do
+	((call != 3)) || on node2 pkill -KILL -x mount.fuse.cfs
+	echo >&"${CALLS[1]}"
+	! read -r -t 0.3 line <&"${CALLS[0]}" || fail "call $call has returned $line"
+done
+for n in "${nodes[@]}"; do on "$n" pkill -CONT -x cfsd; done
+for call in 1 2 3 4; do
+	read -r -t 300 line <&"${CALLS[0]}" || fail "a call does not return"
+	must_be "a call's result" "$line" 0
+done
+eventually 60 "all copies are in sync" serves_after 0
+
+step "what an earlier daemon has changed is synced too"
 write_all /cluster/b
 old=$(daemon_of node2)
 on node2 kill -KILL "$old"
@@ -88,18 +120,38 @@ on node2 test ! -e /cluster/second
 on node2 bash -c 'exec </cluster/a/1 &>/cluster/said; echo node3 >/cluster/proc/$$/goto; hostname; cat'
 must_be "what a process says that has moved" "$(on node1 cat /cluster/said)" $'node3\n1'
 must_fail "cannot be changed" on node2 mount -o remount,nosyncfs /cluster
-must_fail "plain word" on node2 mount -t fuse.cfs -o syncfs /some/where /mnt
 
-step "without a device the mount is made all the same, and its log says what is missing"
+step "without a device the mount is refused, unless it has nosyncfs"
 on node2 mkdir /run/m
 type_after() { on node2 unshare --mount sh -ec "$1"'; ls /run/m >/dev/null; findmnt -no FSTYPE /run/m; umount /run/m'; }	# COMMANDS
 no_loops='mount --bind /dev/null /dev/loop-control'
-must_be "with nosyncfs" "$(type_after 'mount -t fuse.cfs -o nosyncfs,log=/run/m.log cfs /run/m')" fuse.cfs
-must_be "with a path as the source" "$(type_after 'mount -t fuse.cfs -o log=/run/m.log /some/where /run/m')" fuse.cfs
-must_be "without loop devices" "$(type_after "$no_loops; mount -t fuse.cfs -o log=/run/m.log cfs /run/m")" fuse.cfs
-must_be "when the type is refused" "$(type_after 'CFS_FAULT=blkdev_mount:fail=13 mount -t fuse.cfs -o log=/run/m.log cfs /run/m')" fuse.cfs
-must_be "the log" "$(on node2 grep -o 'syncfs(2) reach this mount only with a [a-z]*' /run/m.log | cut -d' ' -f8 | xargs)" "source loop mount"
-must_fail "needs a loop device" type_after "$no_loops; mount -t fuse.cfs -o syncfs cfs /run/m"
+must_be "with nosyncfs" "$(type_after "$no_loops; mount -t fuse.cfs -o nosyncfs cfs /run/m")" fuse.cfs
+must_fail "run modprobe loop, or add the mount option nosyncfs" type_after "$no_loops; mount -t fuse.cfs cfs /run/m"
+must_fail "allow that type, or add the mount option nosyncfs" type_after 'CFS_FAULT=blkdev_mount:fail=13 mount -t fuse.cfs cfs /run/m'
+
+step "a source that is no plain word gets a device too"
+for source in /some/where node1:/; do
+	must_be "the type with $source" \
+		"$(type_after "echo '$source /run/m fuse.cfs defaults' >/run/fstab; mount -aT /run/fstab; mount -aT /run/fstab")" fuseblk.cfs
+done
+
+step "an unmounting leaves the kernel no failed write to log"
+on node2 sh -ec 'mount -t fuse.cfs cfs /run/m; echo new >/run/m/before-umount'
+device=$(device_at node2 /run/m)
+sequence=$(disk_sequence "$device")
+logged() { dmesg | grep -c "I/O error.*loop${device#*:}\b" || true; }
+before=$(logged)
+on node2 umount /run/m
+eventually 10 "the loop device is free" is_detached "$device" "$sequence"
+must_be "the kernel's errors" "$(logged)" "$before"
+
+step "syncfs fails when the connection is aborted"
+on node2 sh -ec 'mount -t fuse.cfs cfs /run/m; echo new >/run/m/before-abort'
+on node2 python3 -c 'import ctypes, os
+libc, fd = ctypes.CDLL(None), os.open("/run/m", os.O_RDONLY)
+libc.umount2(b"/run/m", 1)
+assert libc.syncfs(fd) < 0' || fail "it succeeds"
+on node2 umount /run/m
 
 step "umount -l does not wait for a daemon that is stopped"
 on node2 sh -ec 'mount -t fuse.cfs cfs /run/m; ls /run/m >/dev/null'

@@ -93,6 +93,7 @@ static void mount_main(void *arg)
 	if (!m->fuse_fd)
 		must(attach_fs("sim", conf.dir, 0, NULL, &(struct attach_device){ .loop = -1 }, &m->fuse_fd));
 	conf.fd = m->fuse_fd;
+	conf.pending_fd = m->pending_fd;
 	must(uv_loop_init(&m->loop));
 	must(kept_new(m->kept_fd, &conf.kept));
 	must(mount_start(&m->mount, &conf));
@@ -136,5 +137,7 @@ void machine_start(struct run *r, unsigned i)
 	m->daemon.proc = SIM_CLIENT(i);
 	m->kept_fd = memfd_create("kept", MFD_CLOEXEC);
 	must(m->kept_fd);
+	m->pending_fd = memfd_create("pending", MFD_CLOEXEC);
+	must(m->pending_fd);
 	start_daemon(m);
 }

@@ -59,7 +59,7 @@ struct machine {
 	uv_loop_t loop;
 	struct rpc_self self;
 	struct mount mount;
-	int fuse_fd, kept_fd; /* what cfs-holder has open */
+	int fuse_fd, kept_fd, pending_fd; /* what cfs-holder has open */
 };
 
 /* What strikes those who take part when another node is to serve. */

@@ -22,20 +22,17 @@ static int parse(struct options *o, const char *line)
 	return options_parse(o, argc, argv, error, sizeof(error));
 }
 
-Test(options, syncfs_is_an_option_or_a_type)
+Test(options, only_nosyncfs_waives_the_device)
 {
-	char *argv[] = { (char[]){ "/sbin/mount.fuseblk.cfs" }, (char[]){ "cfs" }, (char[]){ "/cluster" }, NULL };
 	struct options o;
 
-	cr_assert(parse(&o, "cfs /cluster") == 0 && o.syncfs == SYNCFS_IF_POSSIBLE);
+	cr_assert(parse(&o, "cfs /cluster") == 0 && !o.no_syncfs);
 	options_release(&o);
-	cr_assert(parse(&o, "cfs /cluster -o blockdev") == 0 && o.blockdev && o.syncfs == SYNCFS_IF_POSSIBLE);
+	cr_assert(parse(&o, "cfs /cluster -o blockdev") == 0 && !o.no_syncfs);
 	options_release(&o);
-	cr_assert(parse(&o, "cfs /cluster -o syncfs") == 0 && o.syncfs == SYNCFS_ALWAYS);
+	cr_assert(parse(&o, "cfs /cluster -o nosyncfs,syncfs") == 0 && !o.no_syncfs);
 	options_release(&o);
-	cr_assert(parse(&o, "cfs /cluster -o syncfs,nosyncfs") == 0 && o.syncfs == SYNCFS_NEVER);
-	options_release(&o);
-	cr_assert(options_parse(&o, 3, argv, error, sizeof(error)) == 0 && o.syncfs == SYNCFS_ALWAYS);
+	cr_assert(parse(&o, "cfs /cluster -o syncfs,nosyncfs") == 0 && o.no_syncfs);
 	options_release(&o);
 }
 

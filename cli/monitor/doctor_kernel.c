@@ -18,7 +18,7 @@ static const struct {
 	{ "fuse", DOCTOR_PROBLEM, "/dev/fuse, so it cannot mount",
 	  "Run modprobe fuse, or pass the device to the container." },
 	{ "loop_devices", DOCTOR_WARNING,
-	  "loop devices, so its mounts are slow: they make each change durable before they answer",
+	  "loop devices, so it can mount only with nosyncfs, and sync then makes nothing durable",
 	  "Run modprobe loop, and mount again." },
 	{ "cgroup2", DOCTOR_WARNING, "a mount of cgroup v2, so no process can move there",
 	  "Boot with systemd.unified_cgroup_hierarchy=1, or mount cgroup2 on /sys/fs/cgroup." },

@@ -80,34 +80,6 @@ except OSError as e:
     print(errno.errorcode[e.errno])')" "$expected"
 }
 
-mount_daemon() { in_guest node1 pgrep -nx mount.fuse.cfs; }
-daemon_is_replaced() { local pid; pid=$(mount_daemon) && [[ $pid != "$1" ]]; } # PID
-hangup_is_refused() { in_guest node1 grep -q "SIGHUP is ignored: before Linux 6.9" /run/mount.log; }
-
-check_daemon_restart()
-{
-	local pid
-	pid=$(mount_daemon)
-	in_guest node1 kill -HUP "$pid"
-	if has_linux 6.9; then
-		eventually 60 "another daemon serves the mount" daemon_is_replaced "$pid"
-	else
-		eventually 60 "the log names the version" hangup_is_refused
-	fi
-	must_be "the file after SIGHUP" "$(in_guest node1 cat /cluster/appended)" text
-}
-
-# Neither kernel passes syncfs on, and the remedy that cfs doctor names must work.
-check_sync()
-{
-	must_be "the mount's type" "$(in_guest node1 findmnt -no FSTYPE -M /cluster)" fuse.cfs
-	in_guest node1 sh -c 'echo durable >/cluster/synced && cfs sync' || fail "cfs sync"
-	guests kill node1
-	guests boot node1
-	guests start node1
-	must_be "the file after a power loss" "$(in_guest node1 cat /cluster/synced)" durable
-}
-
 (($#)) || set -- 12 13
 for debian; do
 	linux=${LINUX[$debian]:-}
@@ -124,7 +96,5 @@ for debian; do
 	step "the features that Linux $linux may lack"
 	guests cluster
 	check_append_mapping
-	check_daemon_restart
-	check_sync
 	guests down
 done

@@ -135,17 +135,13 @@ overflows() { run_true 0 node3 && has_line node2 $events "lost node=node3 count=
 eventually 30 "node3's log overflows" overflows
 has_line node2 $events "fs-created fs=data"
 
-if linux_is_at_least 6.9; then
-	step "a follower outlives the mount's daemon"
-	signal_daemon node1 HUP mount.fuse.cfs
-	followed "lost +reason=the mount's daemon was restarted"
-	on node1 cat $events >/dev/null
-	on node1 cfs fs rename data other
-	followed "fs-renamed +fs=other old_name=data"
-	must_be "the number of creations" "$(count fs-created)" 1
-else
-	skip_scene "a restart of the mount's daemon" "needs Linux 6.9"
-fi
+step "a follower outlives the mount's daemon"
+signal_daemon node1 HUP mount.fuse.cfs
+followed "lost +reason=the mount's daemon was restarted"
+on node1 cat $events >/dev/null
+on node1 cfs fs rename data other
+followed "fs-renamed +fs=other old_name=data"
+must_be "the number of creations" "$(count fs-created)" 1
 on node1 cat /run/json | python3 -c '
 import json, sys
 kinds = [json.loads(line)["event"] for line in sys.stdin]

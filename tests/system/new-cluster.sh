@@ -89,13 +89,9 @@ must_say "node3: /cluster" on node1 cfs status
 must_say "node3: /cluster" on node1 setpriv --reuid 65534 --regid 65534 --clear-groups cfs status
 must_be "the doctor's findings" "$(level_findings)" "None:warning node1:warning node2:warning node3:warning"
 must_be "the verdict" "$(says node1 's["health"]')" "$verdict"
-if linux_is_at_least 6.9; then
-	daemon=$(on node2 pgrep -x mount.fuse.cfs)
-	on node2 sh -c "kill -HUP $daemon"
-	eventually 10 "the daemon is replaced" has_started_again "$daemon"
-else
-	skip_scene "a restart of the mount's daemon" "needs Linux 6.9"
-fi
+daemon=$(on node2 pgrep -x mount.fuse.cfs)
+on node2 sh -c "kill -HUP $daemon"
+eventually 10 "the daemon is replaced" has_started_again "$daemon"
 on node1 cfs fs move root node2 >/dev/null
 eventually 10 "the new server knows them" outdated_mounts_are node1 "$all"
 for node in node1 node2 node3; do

@@ -80,12 +80,8 @@ eventually 20 "all replicas are in sync" all_in_sync
 
 step "the job's mount lives on"
 work
-if linux_is_at_least 6.9; then
-	restart_mount
-	in_job unshare --pid --fork mkdir /cluster/work/nested
-else
-	skip_scene "a restart of the mount's daemon" "needs Linux 6.9"
-fi
+restart_mount
+in_job unshare --pid --fork mkdir /cluster/work/nested
 must_fail "past that epoch" undo node2 roll-back 1
 take_over
 job_must_be_refused

@@ -227,7 +227,7 @@ Test(doctor, kernels)
 	set_fact(0, "loop_devices", "false");
 	cr_expect(finds("kernel", "warning: n1 lacks a kernel that can map"));
 	cr_expect(finds("kernel", "warning: n1 lacks a kernel that tracks writes"));
-	cr_expect(finds("kernel", "warning: n1 lacks loop devices, so its mounts are slow"));
+	cr_expect(finds("kernel", "warning: n1 lacks loop devices, so it can mount only with"));
 	set_fact(1, "fuse", "false");
 	set_fact(1, "capabilities", "0");
 	set_fact(2, "criu_problem", "\"criu is not installed\"");

@@ -7,13 +7,14 @@
 RELEASE=$(. /etc/os-release && echo "${VERSION_CODENAME:-}")
 BASE_PACKAGES=systemd,systemd-sysv,dbus,iproute2,procps
 BASE_VERSION=1	# raise it when the cached root has to be made anew
-# These would work on the whole machine, need a console, or start at random times.
+# These would work on the whole machine, or need a console.
 MASKED_UNITS=(
 	systemd-sysctl.service systemd-binfmt.service systemd-modules-load.service systemd-random-seed.service systemd-pstore.service
 	proc-sys-fs-binfmt_misc.{auto,}mount sys-kernel-{config,debug,tracing}.mount sys-fs-fuse-connections.mount dev-hugepages.mount
 	systemd-journald-audit.socket modprobe@.service console-getty.service getty.target
-	{apt-daily,apt-daily-upgrade,dpkg-db-backup,e2scrub_all,fstrim}.timer e2scrub_reap.service
 )
+# These would start at random times.
+TIMERS=({apt-daily,apt-daily-upgrade,dpkg-db-backup,e2scrub_all,fstrim}.timer e2scrub_reap.service)
 
 base_dir() { printf '%s/%s/root-%s' "$CACHE" "$RELEASE" "$BASE_VERSION"; }
 
@@ -35,25 +36,32 @@ source_line()
 	echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $RELEASE main"
 }
 
+bootstrap() # DIRECTORY OPTION...: of mmdebstrap
+{
+	local line log=${1%.new}.log
+	command -v mmdebstrap >/dev/null || lacks "mmdebstrap is not installed: run install-deps"
+	line=$(source_line)
+	rm -rf "$1"
+	# Without its mounts, the packages' scripts see nothing of this machine's /dev, /proc and /sys.
+	unshare --mount mmdebstrap --mode=root --variant=minbase --skip=chroot/mount --include="$BASE_PACKAGES" "${@:2}" \
+		"$RELEASE" "$1" "$line" >"$log" 2>&1 </dev/null || { tail "$log" >&2; die "mmdebstrap failed: see $log"; }
+	: >"$1/etc/resolv.conf"
+	rm -f "$1/etc/hostname"	# this machine's
+}
+
+mask_units() { local unit; for unit in "${@:2}"; do ln -sf /dev/null "$1/etc/systemd/system/$unit"; done; } # ROOT UNIT...
+
 base_prepare()
 (
-	local base new line unit
+	local base
 	base=$(base_dir)
-	new=$base.new
 	[[ ! -d $base ]] || return 0
 	lock_cache
 	[[ ! -d $base ]] || return 0
-	command -v mmdebstrap >/dev/null || lacks "mmdebstrap is not installed: run install-deps"
-	line=$(source_line)
 	say "making a root of Debian $RELEASE in $base, once"
-	rm -rf "$new"
-	# Without its mounts, the packages' scripts see nothing of this machine's /dev, /proc and /sys.
-	unshare --mount mmdebstrap --mode=root --variant=minbase --skip=chroot/mount --dpkgopt=force-unsafe-io --include="$BASE_PACKAGES" \
-		"$RELEASE" "$new" "$line" >"$base.log" 2>&1 </dev/null || { tail "$base.log" >&2; die "mmdebstrap failed: see $base.log"; }
-	for unit in "${MASKED_UNITS[@]}"; do ln -sf /dev/null "$new/etc/systemd/system/$unit"; done
-	: >"$new/etc/resolv.conf"
-	rm -f "$new/etc/hostname"	# this machine's
-	mv "$new" "$base"
+	bootstrap "$base.new" --dpkgopt=force-unsafe-io
+	mask_units "$base.new" "${MASKED_UNITS[@]}" "${TIMERS[@]}"
+	mv "$base.new" "$base"
 )
 
 # apt-get of this machine, on a node's list of installed packages and on the cache's own lists and archives.
@@ -61,12 +69,14 @@ base_prepare()
 cached_apt() # ARGUMENT...
 {
 	local apt=$CACHE/$RELEASE/apt
-	apt-get -qq -o APT::Update::Error-Mode=any -o APT::Sandbox::User=root -o "Dir::Etc::SourceList=$(base_dir)/etc/apt/sources.list" \
+	apt-get -qq -o APT::Update::Error-Mode=any -o APT::Sandbox::User=root -o "Dir::Etc::SourceList=$apt/sources.list" \
 		-o Dir::Etc::SourceParts=- -o Dir::Etc::Preferences=/dev/null -o Dir::Etc::PreferencesParts=/dev/null -o Acquire::GzipIndexes=false \
 		-o Acquire::Languages=none -o "Dir::State::Lists=$apt/lists" -o "Dir::State::extended_states=$apt/extended_states" \
 		-o "Dir::State::status=$apt/status" -o "Dir::Cache=$apt" \
 		-o Dir::Cache::pkgcache=pkgcache.bin -o Dir::Cache::srcpkgcache=srcpkgcache.bin "$@" </dev/null
 }
+
+copy_lists() { do_copy "$1" "$2"/lists/*Release "$2"/lists/*_Packages* /var/lib/apt/lists; } # NODE APT-DIRECTORY
 
 apt_fetch() # NODE DEB|PACKAGE...
 (
@@ -80,6 +90,7 @@ apt_fetch() # NODE DEB|PACKAGE...
 	set -- install -y --no-install-recommends --allow-downgrades --download-only "${wanted[@]}"
 	lock_cache
 	mkdir -p "$apt"/{lists,archives,none}/partial
+	[[ -s $apt/sources.list ]] || source_line >"$apt/sources.list"
 	in_node "$node" cat /var/lib/dpkg/status >"$apt/status" </dev/null
 	compgen -G "$apt/lists/*Release" >/dev/null || cached_apt update >&2 || die "cannot fetch the lists of Debian's archive"
 	# The lists are renewed only when they fail: the archive drops old versions.
@@ -88,5 +99,5 @@ apt_fetch() # NODE DEB|PACKAGE...
 	mapfile -t files < <(cached_apt -o "Dir::Cache::Archives=$apt/none" --print-uris "$@" |
 		awk -v dir="$apt/archives" '/^.[a-z+]*:/ && !/^.file:/ { print dir "/" $2 }')
 	((${#files[@]} == 0)) || do_copy "$node" "${files[@]}" /var/cache/apt/archives
-	do_copy "$node" "$apt"/lists/*Release "$apt"/lists/*_Packages* /var/lib/apt/lists
+	copy_lists "$node" "$apt" "${files[@]##*/}"
 )

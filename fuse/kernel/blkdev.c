@@ -12,6 +12,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/mount.h>
+#include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
@@ -36,6 +37,23 @@ bool blkdev_can_show(const char *source)
 	return *source && *source != '.' && !strchr(source, '/') && strlen(source) <= NAME_MAX;
 }
 
+/* Each device has this many minor numbers, for itself and its partitions. Opening the control device loads the module. */
+static unsigned minors_per_device(void)
+{
+	return (unsigned)text_file_number("/sys/module/loop/parameters/max_part", "", 10) + 1;
+}
+
+/* The /dev of a container does not show new devices, so this makes a node in a tmpfs that is mounted nowhere. */
+static int open_own_node(int number)
+{
+	_cleanup_close_ int fs = fsopen("tmpfs", FSOPEN_CLOEXEC);
+	_cleanup_close_ int dir = fs < 0 || fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0 ? -1 : fsmount(fs, FSMOUNT_CLOEXEC, 0);
+
+	if (dir < 0 || mknodat(dir, "loop", S_IFBLK | 0600, makedev(LOOP_MAJOR, (unsigned)number * minors_per_device())) < 0)
+		return -ENOENT;
+	return openat(dir, "loop", O_RDWR | O_CLOEXEC);
+}
+
 /* With direct I/O a request does not wait for earlier ones, such as a WRITE that lasts as long as a failover. */
 static int take(int number, int contents)
 {
@@ -45,6 +63,8 @@ static int take(int number, int contents)
 
 	snprintf(path, sizeof(path), "/dev/loop%d", number);
 	device = open(path, O_RDWR | O_CLOEXEC);
+	if (device < 0 && errno == ENOENT && (device = open_own_node(number)) == -ENOENT)
+		return -ENOENT;
 	return device < 0 || ioctl(device, LOOP_CONFIGURE, &config) < 0 ? -errno : TAKE_FD(device);
 }
 
@@ -74,7 +94,7 @@ static int take_numbered(int control, int number, int contents)
 
 		if (r >= 0)
 			return r;
-		/* If it is neither in use nor going, the failure is final: /dev of a container does not show new devices. */
+		/* If it is neither in use nor going, the failure is final: a container may have no node for it, and no right to make one. */
 		if (is_new || r == -ENOENT) {
 			if (ioctl(control, LOOP_CTL_REMOVE, number) >= 0)
 				return r;
@@ -88,12 +108,6 @@ static int take_numbered(int control, int number, int contents)
 static int open_control(void)
 {
 	return open("/dev/loop-control", O_RDWR | O_CLOEXEC);
-}
-
-/* Each device has this many minor numbers, for itself and its partitions. Opening the control device loads the module. */
-static unsigned minors_per_device(void)
-{
-	return (unsigned)text_file_number("/sys/module/loop/parameters/max_part", "", 10) + 1;
 }
 
 int blkdev_new(int backing, dev_t dev)

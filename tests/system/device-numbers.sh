@@ -96,7 +96,14 @@ warns node2 "${plain% *} (Too many open files"
 unmount node2
 
 step "a /dev that does not show new devices, as in a container"
-on node2 unshare --mount sh -ec "mkdir /run/a/dev; cp -a /dev/null /dev/fuse /dev/loop-control /dev/urandom /run/a/dev
-	mount --bind /run/a/dev /dev; mount -t fuse.cfs -o log=$log cfs /cluster; cat /cluster/file; umount /cluster" >/dev/null
+on node2 sh -ec 'mkdir /run/a/dev; cp -a /dev/null /dev/fuse /dev/loop-control /dev/urandom /run/a/dev'
+in_container() { on node2 unshare --mount sh -ec "mount --bind /run/a/dev /dev; $1"; } # COMMANDS
+number_after="mount -t fuse.cfs -o log=$log cfs /cluster; sync -f /cluster/file; mountpoint -d /cluster; umount /cluster"
+must_be "the number" "$(in_container "$number_after")" "$loop"
+eventually 20 "the device is removed" is_removed
+
+step "and that has no right to make nodes"
+on node2 sh -ec 'for n in $(seq 0 255); do mknod /run/a/dev/loop$n b 7 $n; done'
+in_container "setpriv --bounding-set -mknod $number_after" >/dev/null
 warns node2 "$loop (No such file"
 [[ ! -e /sys/dev/block/$loop ]] || fail "the device is left behind"

@@ -68,6 +68,7 @@ for _ in 1 2 3 4 5; do
 	eventually 5 "the holder ends" on node1 sh -c '! pgrep -x cfs-holder'
 	# shellcheck disable=SC2016
 	on node1 timeout -s KILL 120 bash -c 'mount.fuse.cfs cfs /cluster -o foreground & holder=$!
+		until [ "$(</proc/$holder/comm)" = cfs-holder ]; do :; done
 		until read -r daemon </proc/$holder/task/$holder/children; [ "$daemon" ]; do :; done
 		kill $daemon; wait' || fail "the mount stays"
 	must_be "mounts" "$(mounts node1)" 0

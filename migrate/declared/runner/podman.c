@@ -72,6 +72,11 @@ static bool configure(void)
 {
 	struct wire_writer engine = { 0 }, storage = { 0 };
 
+	/* Podman 5 does not make it. */
+	if (mkdir(PATH_JOIN(STORE, "tmp"), 0700) && errno != EEXIST) {
+		print_error("cfs: cannot make %s/tmp: %s\n", STORE, strerror(errno));
+		return false;
+	}
 	text_printf(&engine, "[containers]\ncgroups = \"disabled\"\npids_limit = 0\n"
 			     "log_driver = \"k8s-file\"\nlog_size_max = 8388608\n"
 			     "default_ulimits = [");
@@ -81,9 +86,12 @@ static bool configure(void)
 		    "]\n[engine]\nruntime = \"crun\"\ncgroup_manager = \"cgroupfs\"\n"
 		    "events_logger = \"file\"\nevents_logfile_path = \"%s/events\"\n"
 		    "lock_type = \"file\"\ntmp_dir = \"%s/libpod\"\n"
-		    "image_copy_tmp_dir = \"storage\"\nexit_command_delay = 10\n"
+		    "image_copy_tmp_dir = \"%s/tmp\"\nexit_command_delay = 10\n"
 		    "[network]\nnetwork_config_dir = \"%s/networks\"\n",
-		    RUN_DIR, RUN_DIR, RUN_DIR);
+		    RUN_DIR, RUN_DIR, STORE, RUN_DIR);
+	/* Podman 5 would insist on pasta for a user's network. */
+	if (!access("/usr/bin/slirp4netns", X_OK) || !access("/usr/local/bin/slirp4netns", X_OK))
+		text_printf(&engine, "default_rootless_network_cmd = \"slirp4netns\"\n");
 	text_printf(&storage,
 		    "[storage]\ndriver = \"%s\"\ngraphroot = \"%s/storage\"\n"
 		    "rootless_storage_path = \"%s/storage\"\nrunroot = \"%s/containers\"\n",

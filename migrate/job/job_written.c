@@ -326,13 +326,23 @@ static int innermost_first(const void *a, const void *b)
 	return (int)y->root_len - (int)x->root_len;
 }
 
+/* A later mount on a directory above it hides a mount, as the job's own /proc does. */
+static bool is_hidden(const struct mounts *all, const struct mounts_entry *e)
+{
+	struct statx st;
+
+	return mounts_at(all, e->dir) != e ||
+	       (!statx(AT_FDCWD, e->dir, AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT, STATX_MNT_ID, &st) &&
+		st.stx_mask & STATX_MNT_ID && st.stx_mnt_id != (uint64_t)e->id);
+}
+
 static int watch_mounts(struct job_written *w)
 {
 	_cleanup_mounts_ struct mounts all = { 0 };
 	int r = mounts_read(&all, 0);
 
 	for (const struct mounts_entry *e = all.v; !r && e < all.v + all.nr; e++) {
-		if (!is_watched(w, e) || mounts_at(&all, e->dir) != e)
+		if (!is_watched(w, e) || is_hidden(&all, e))
 			continue;
 		/* Other errors mean that the job cannot reach the mount either. */
 		if (!fanotify_mark(w->contents, FAN_MARK_ADD | FAN_MARK_MOUNT,

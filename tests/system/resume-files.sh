@@ -32,6 +32,8 @@ on node1 install -d -o 1234 /cluster/w
 for node in node1 node2; do
 	on $node sh -ec 'mount -t tmpfs scratch /srv; mount -t tmpfs layers /mnt; cd /mnt; mkdir -m 1777 lower upper work
 		mount -t overlay -o lowerdir=lower,upperdir=upper,workdir=work overlay /mnt'
+	# Containers have such mounts. The job's own /proc hides them, and its files must not be saved.
+	on $node sh -ec 'cp /proc/version /run/version; mount --bind /run/version /proc/version'
 done
 
 step "all kinds of local files go along, and what the job has removed does not come back"

@@ -11,7 +11,7 @@ import subprocess
 import sys
 import time
 
-REQUESTS = {1: "LOOKUP", 3: "GETATTR", 10: "UNLINK", 14: "OPEN", 15: "READ", 22: "GETXATTR", 25: "FLUSH", 35: "CREATE"}
+REQUESTS = {1: "LOOKUP", 3: "GETATTR", 10: "UNLINK", 14: "OPEN", 15: "READ", 22: "GETXATTR", 23: "LISTXATTR", 25: "FLUSH", 35: "CREATE"}
 UNAWAITED = {2, 18, 29, 42}  # FORGET, RELEASE, RELEASEDIR, BATCH_FORGET
 MESSAGES = {0x202: "lookup", 0x203: "getattr", 0x205: "create", 0x209: "unlink", 0x20d: "open", 0x20f: "read", 0x212: "readdir"}
 BACKGROUND = {0x20e, 0x213}  # release, and the statfs that keeps the mount fresh
@@ -135,7 +135,7 @@ def ls_l_after_write(d, there):
     ls_l(d, there)
     create(f"{there}/theirs/1", b"x")  # ls looks at the first one twice, and the name of a changed file is not lent at once.
     begin_anew(f"{d}/theirs")
-    return cost_of_ls_l(f"{d}/theirs")
+    return cost_of_ls_l(f"{d}/theirs", nr_changed=1)
 
 
 def ls_l_of_known_names(d, there):
@@ -146,10 +146,16 @@ def ls_l_of_known_names(d, there):
     return requests, messages if messages.count("lookup") > 5 else [m for m in messages if m != "lookup"]
 
 
-def cost_of_ls_l(d):
+def cost_of_ls_l(d, nr_changed=0):
     os.chdir(d)
     os.stat(".")
     requests, messages = cost(lambda: subprocess.run(["ls", "-l"], stdout=subprocess.DEVNULL, check=True))
+    # The ls of Debian 13 lists each file's extended attributes. The kernel keeps no such list, but the server must not be asked.
+    # That second call looks a changed file up again.
+    if requests.count("LISTXATTR") == ENTRIES:
+        requests = [r for r in requests if r != "LISTXATTR"]
+        for _ in range(nr_changed):
+            requests.remove("LOOKUP")
     # The directory itself takes a few: it is opened and read, and ls asks once for a label and for an ACL.
     others = [r for r in requests if r != "LOOKUP"]
     return requests if len(others) > 8 else [r for r in requests if r == "LOOKUP"], messages

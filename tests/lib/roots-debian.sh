@@ -70,7 +70,7 @@ cached_apt() # ARGUMENT...
 {
 	local apt=$CACHE/$RELEASE/apt
 	apt-get -qq -o APT::Update::Error-Mode=any -o APT::Sandbox::User=root -o "Dir::Etc::SourceList=$apt/sources.list" \
-		-o Dir::Etc::SourceParts=- -o Dir::Etc::Preferences=/dev/null -o Dir::Etc::PreferencesParts=/dev/null -o Acquire::GzipIndexes=false \
+		-o Dir::Etc::SourceParts=/dev/null -o Dir::Etc::Preferences=/dev/null -o Dir::Etc::PreferencesParts=/dev/null -o Acquire::GzipIndexes=false \
 		-o Acquire::Languages=none -o "Dir::State::Lists=$apt/lists" -o "Dir::State::extended_states=$apt/extended_states" \
 		-o "Dir::State::status=$apt/status" -o "Dir::Cache=$apt" \
 		-o Dir::Cache::pkgcache=pkgcache.bin -o Dir::Cache::srcpkgcache=srcpkgcache.bin "$@" </dev/null

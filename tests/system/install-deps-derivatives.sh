@@ -100,6 +100,19 @@ must_install
 has_said "Ubuntu 24.04 lacks these optional packages, so some tests will be skipped: clang-tidy-19"
 must_have_got gcc libc6 libraft-dev libfuse3-dev pkgconf clang-format-19
 
+step "./try gets only what it uses, and that is named beforehand"
+for_try() { choose_packages try && "$@"; }
+: >"$root/installed"
+said=$(call for_try announce try)
+has_said "This will be installed:"
+has_said " libfuse3-dev"
+[[ $said != *podman* && $said != *slurm* ]] || fail "it said: $said"
+must_be "what is installed" "$(cat "$root/installed")" ""
+call for_try install_distribution_packages >/dev/null
+must_have_got gcc python3 libraft-dev
+for name in clang clang-format-19 mypy podman qemu-system-x86; do ! got "$name" || fail "$name is installed"; done
+must_fail "there is no purpose" "$CFS_SRCDIR/install-deps" --for nothing --dry-run
+
 step "the servers for tests come from its own archive"
 offer noble atop 1
 call unpack_packages "$root/atop" atop

@@ -11,6 +11,7 @@
 . "$CFS_SRCDIR/tests/lib/s3.sh"
 . "$CFS_SRCDIR/tests/lib/spreading.sh"
 . "$CFS_SRCDIR/tests/lib/level9.sh"
+. "$CFS_SRCDIR/tests/lib/storage.sh"
 requires_lab
 requires_program python3
 requires_program xz
@@ -23,7 +24,8 @@ all_in_sync()
 	[[ $(says node1 'all(f["server"] and len(f["in_sync"]) == len(f["members"])
 		for f in s["filesystems"] + s.get("data_volumes", []))') == True ]]
 }
-matches() { on "$1" "$fixtures/manifest.py" "$2" | diff "$fixture/$2" -; } # NODE files|settings|features|storage
+matches() { on "$1" "$fixtures/manifest.py" "$2" | diff "$fixture/$2" -; } # NODE files|settings|features|storage|coding
+has_manifest() { [[ -e $fixture/$1 ]]; }
 
 restore_disk_and_bucket()
 {
@@ -44,7 +46,7 @@ start_from_fixture()
 	# Without these the restart would be refused before it resets the files.
 	CFS_CPU_IGNORE+=,rtm,avx512f,avx512dq,avx512cd,avx512bw,avx512vl
 	lab up 3 --no-start
-	((level < 9)) || restore_disk_and_bucket
+	! has_manifest storage || restore_disk_and_bucket
 	for node in "${nodes[@]}"; do
 		on "$node" tar -C /var/lib/cfs --strip-components 1 --xattrs -xJf "$fixture/state.tar.xz" "$node"
 	done
@@ -55,7 +57,7 @@ start_from_fixture()
 	for pid in "${pids[@]}"; do wait "$pid"; done
 	eventually 60 "all replicas are in sync" all_in_sync
 	must_be "the level" "$(says node1 's["level"]')" "$level"
-	((level < 9)) || eventually 30 "the tier has the cold file" tier_has_at_least 1
+	! has_manifest storage || eventually 30 "the tier has the cold file" tier_has_at_least 1
 }
 
 # Each node serves the root filesystem in turn, so that every replica is read.
@@ -90,7 +92,7 @@ check_checksums()
 check_quota()
 {
 	on node1 env MALLOC_PERTURB_=1 cfs quota check || fail "the usage differs from the sum of the files"
-	if [[ -e $fixture/settings ]]; then
+	if has_manifest settings; then
 		eventually 30 "the settings match the manifest" matches node1 settings
 	else
 		on node1 cfs quota set --user 2001 1M >/dev/null
@@ -149,6 +151,61 @@ check_level_9()
 	eventually 60 "a scrub is clean" scrub_is_clean node1
 }
 
+check_level_10()
+{
+	local caught catcher pids
+	matches node2 coding || fail "the settings of level 10 differ from the manifest"
+	eventually 60 "the files are packed and coded" is_coded coded $((7 << 20))
+	caught=$(mktemp -d)
+	mapfile -t pids < <(lab status | sed -n 's/.* cfsd=\([0-9]*\).*/\1/p')
+	setpriv --pdeathsig TERM "$CFS_SRCDIR/tests/lib/notify_catcher.py" serve "$caught" "${pids[@]}" &
+	catcher=$!
+	eventually 10 "the web server listens" test -e "$caught/requests"
+	on node1 cfs notify test hook </dev/null >/dev/null
+	grep -qF '"/hook?key=secret"' "$caught/requests" || fail "the target has lost its URL"
+	kill "$catcher"
+	rm -r "$caught"
+}
+
+# Any two shards give an object, so the third holds the code that the release has computed.
+check_shards()
+{
+	local node sums
+	sums=$(sums_of node1 coded)
+	for node in node2 node3; do
+		lab kill "$node"
+		must_have_sums node1 coded "$sums"
+		lab start "$node"
+		eventually 60 "all replicas are in sync" all_in_sync
+	done
+}
+
+# Nothing may show of the commands that level 7 has refused (tests/lib/early_orders.c).
+check_raised_cluster()
+{
+	eventually 30 "the features match the manifest" matches node1 features
+	must_be "the name and the rack of node3" "$(says node1 's["nodes"][2]["name"], s["nodes"][2]["rack"]')" "node3 None"
+}
+
+# The nodes append to the release's journal of keys. The restart makes the server forget its last records.
+check_journal_of_keys()
+{
+	local log
+	on node1 cfs fs move root node1 >/dev/null
+	lab kill node3 cfsd
+	on node1 sh -c 'echo missed >/cluster/a/missed; cfs sync'
+	lab kill node1 cfsd
+	lab kill node2 cfsd
+	lab start node1 &
+	lab start node2
+	wait $!
+	on node1 sh -c 'echo again >>/cluster/a/missed; cfs sync'
+	lab start node3
+	eventually 60 "all replicas are in sync" all_in_sync
+	log=$(lab log node3 | grep 'root: copying from' | tail -n 1)
+	[[ $log == *"only what has changed" ]] || fail "node3 has not caught up by the journal: $log"
+}
+
 # The first pass has fetched the tier's object and used the checkpoint up, so this one starts anew.
 check_level_9_after_raise()
 {
@@ -195,13 +252,13 @@ check_spreading()
 	on node1 cfs quota check >/dev/null || fail "spreading has changed the usage"
 }
 
-! is_short || (($#)) || set -- 7b423747-level8
-(($#)) || set -- 85d9a03 19acdda 7b423747-level7 7b423747-level8 c80b7d93-level9
+! is_short || (($#)) || set -- 7b423747-level8 9da5e179-from7-level10
+(($#)) || set -- 85d9a03 19acdda 7b423747-level7 7b423747-level8 c80b7d93-level9 9da5e179{,-from7}-level10
 for release; do
 	fixture=$fixtures/$release
 	level=7
 	[[ $release != *-level* ]] || level=${release#*-level}
-	if ((level >= 9)) && ! said=$(requires_level_9); then
+	if has_manifest storage && ! said=$(requires_level_9); then
 		skip_scene "the fixture $release" "${said#skipped: }"
 		continue
 	fi
@@ -215,17 +272,29 @@ for release; do
 	fi
 	step "$release: quota"
 	check_quota
-	if [[ -e $fixture/machine ]]; then
+	if has_manifest machine; then
 		step "$release: the checkpoint"
 		check_checkpoint /cluster/job restart --force /cluster/job/checkpoint
 	fi
-	if [[ -e $fixture/features ]]; then
+	if [[ $release == *-from7-* ]]; then
+		step "$release: the refused commands"
+		check_raised_cluster
+	elif has_manifest features; then
 		step "$release: the features of level 8"
 		check_features
 	fi
-	if ((level >= 9)); then
+	if has_manifest storage; then
 		step "$release: the features of level 9"
 		check_level_9
+	fi
+	if has_manifest coding; then
+		step "$release: the features of level 10"
+		check_level_10
+		check_shards
+	fi
+	if ((level >= 10)) && ! is_short; then
+		step "$release: the journal of keys"
+		check_journal_of_keys
 	fi
 	step "$release: new files"
 	on node1 sh -c 'echo more >>/cluster/size-0 && mv /cluster/size-0 /cluster/a/new && mkdir /cluster/new'
@@ -235,7 +304,7 @@ for release; do
 	step "$release: spreading"
 	check_spreading
 	lab down
-	if ((level >= 9)); then
+	if has_manifest storage && ((level < newest_level)); then
 		step "$release: the features of level 9, raised at once"
 		check_level_9_after_raise
 	fi

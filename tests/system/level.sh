@@ -3,20 +3,13 @@
 #
 # The cluster level, against the programs of an earlier release: cfs status names a mismatch,
 # cfs upgrade names each old node, mount and job, and after the raise the old programs are refused
-# with a reason.
-#
-#   level.sh [19acdda|7b423747|c80b7d93]
+# with a reason. That needs a release whose highest level is below this version's, which 9da5e179 is not.
 . "$(dirname "$0")/../lib/functions.sh"
 . "$CFS_SRCDIR/tests/lib/releases.sh"
 requires_lab
 requires_program python3
-release=${1:-19acdda}
-case $release in
-19acdda) old_version=0.1.0 old_level=7 old_format=1 refusal="speaks protocol version $newest_level, this node 7" ;;
-7b423747) old_version=0.2.0 old_level=8 old_format=8 refusal="at level $newest_level, and this version supports level 8" ;;
-c80b7d93) old_version=0.3.0 old_level=9 old_format=9 refusal="at level $newest_level, and this version supports level 9" ;;
-*) fail "usage: level.sh [19acdda|7b423747|c80b7d93]" ;;
-esac
+release=19acdda old_version=0.1.0 old_level=7 old_format=1
+refusal="speaks protocol version $newest_level, this node 7"
 out=$(mktemp -d -p /var/tmp)	# every node sees it
 trap 'rm -rf "$out"' EXIT
 stage_release "$release" "$out/old"

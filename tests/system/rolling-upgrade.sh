@@ -1,19 +1,17 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
-# A cluster of an earlier release is upgraded node by node as docs/upgrading.md says, downgraded, and
-# upgraded again. Then `cfs upgrade` raises its level. All the while programs write, keep files open
-# and hold locks, some of them away from their home nodes. Each keeps a journal of its acknowledged
-# writes outside the cluster. No write may be lost, and no program may see an error.
+# A cluster of the last release is upgraded node by node as docs/upgrading.md says, downgraded, and
+# upgraded again. Then `cfs upgrade` raises its level, if this version has a higher one. All the while
+# programs write, keep files open and hold locks, some of them away from their home nodes. Each keeps a
+# journal of its acknowledged writes outside the cluster. No write may be lost, and no program may see an error.
 # At the end a large file of the old release spreads in place.
 #
-# From 0.2.0 on, servers with a TCP socket, a Unix socket and local files take part. The old release
+# Servers with a TCP socket, a Unix socket and local files take part. The old release
 # moves them, and the new one moves them again. It also restarts the old release's checkpoints.
 #
-# From 0.3.0 on, the cluster has an added disk, a tier and declared jobs. After each step, the node
+# The cluster has an added disk, a tier and declared jobs. After each step, the node
 # writes spread and cold data and takes a snapshot, and another node reads those of the step before.
-#
-#   rolling-upgrade.sh [COMMIT LEVEL]     default: 19acdda 7
 . "$(dirname "$0")/../lib/functions.sh"
 . "$CFS_SRCDIR/tests/lib/damage.sh"
 . "$CFS_SRCDIR/tests/lib/releases.sh"
@@ -24,8 +22,9 @@ requires_lab
 requires_program python3
 linux_is_at_least 6.9 || skip "needs Linux 6.9, to replace a mount's daemon"
 
-release=${1:-19acdda} level=${2:-7}
-((level < 9)) || requires_level_9
+release=9da5e179 level=10	# also upgrade_releases in tests/Makemodule.am
+lack=$(requires_level_9) || skip_scene "the disk, the tier, snapshots and declared jobs" "${lack#skipped: }"
+uses_storage() { [[ -z $lack ]]; }
 nodes=(node1 node2 node3)
 diary=$CFS_SRCDIR/tests/lib/diary.py
 journal=$CFS_SRCDIR/tests/lib/journal.py
@@ -126,7 +125,6 @@ all_go_on()
 
 # ---- servers and checkpoints ----
 
-moves_sockets() { [[ $release != 19acdda ]]; }
 server_answers() { on node1 "$line_server" where "/run/$1" &>/dev/null; }
 
 # Its home is node1. Each of its two clients keeps one connection, and a journal of the answers.
@@ -270,7 +268,7 @@ switch_node() # NODE old|new
 	eventually 60 "all replicas are in sync" is_healthy "$1"
 	all_go_on
 	locks_are_held "$1" || fail "$1 does not see all locks"
-	((level < 9)) || use_storage_and_jobs "$1"
+	! uses_storage || use_storage_and_jobs "$1"
 }
 
 # What an administrator and a user do meanwhile, each time between an old and a new node.
@@ -298,18 +296,35 @@ use_both_versions() # NAME OLD-NODE NEW-NODE
 	on "$3" cfs fs move root "$2" >/dev/null
 }
 
+has_newest_level() { [[ $(says "$1" 's["level"]') == "$newest_level" ]]; }
+
+raise_level()
+{
+	local node waiter
+	must_fail "cfs-deputy" on node2 cfs upgrade
+	must_be "the level" "$(says node2 's["level"]')" "$level"
+	on node2 cfs upgrade --wait=5m </dev/null >"$out/wait" 2>&1 &
+	waiter=$!
+	eventually 30 "cfs upgrade waits" grep -qs "waiting for" "$out/wait"
+	stop_journal moved-by-old
+	stop_journal run-by-old
+	! uses_storage || job_of_owner restart --wait server
+	wait "$waiter" || fail "the level was not raised: $(cat "$out/wait")"
+	for node in "${nodes[@]}"; do eventually 30 "$node knows the new level" has_newest_level "$node"; done
+}
+
 step "a cluster of $release at level $level, with three filesystems"
-if ((level < 9)); then
-	lab up 3 --no-start
-else
+if uses_storage; then
 	lab up 3 --no-start --disk 1500m	# smaller than the added disk, which then gets the new replicas
 	prepare_level_9
+else
+	lab up 3 --no-start
 fi
 for node in "${nodes[@]}"; do
 	install_programs "$node" "$out/old"
 	lab start "$node" --no-mount
 done
-((level == 7)) || on node1 cfs upgrade --wait >/dev/null
+must_be "the level" "$(says node1 's["level"]')" "$level"
 for node in "${nodes[@]}"; do lab start "$node"; done
 eventually 60 "all replicas are in sync" is_healthy node1
 on node1 mkdir /cluster/node1
@@ -320,7 +335,7 @@ on node1 cfs quota set --cluster --user 2001 100G >/dev/null
 eventually 60 "all replicas are in sync" is_healthy node1
 head -c 10000000 /dev/urandom >"$out/large"
 on node1 cp "$out/large" /cluster/large
-if ((level >= 9)); then
+if uses_storage; then
 	step "the old release gets a disk, a tier, snapshots and declared jobs"
 	use_level_9
 	write_round node1
@@ -333,15 +348,13 @@ done
 start_journal moved-by-old node1 "$journal" /cluster/moved-by-old
 move moved-by-old node2
 start_journal run-by-old node2 cfs run --node node3 -- "$journal" /cluster/run-by-old
-if moves_sockets; then
-	step "the old release moves two servers, and saves two jobs"
-	start_server hops 7000
-	start_server returns 7001
-	move_server hops node2
-	move_server returns node3
-	save_job saved-at-home node1
-	save_job saved-away node2
-fi
+step "the old release moves two servers, and saves two jobs"
+start_server hops 7000
+start_server returns 7001
+move_server hops node2
+move_server returns node3
+save_job saved-at-home node1
+save_job saved-away node2
 all_go_on
 
 switch_node node1 new
@@ -367,50 +380,35 @@ switch_node node1 new
 step "the moved jobs move on"
 move moved-by-old node3
 move moved-by-new node2
-if moves_sockets; then
-	server_runs_on hops node2
-	server_runs_on returns node3
-	move_server hops node3
-	move_server hops node1
-	move_server returns node1
-	move_server returns node2
-	stop_server hops
-	stop_server returns
-	step "the checkpoints of the old release restart"
-	restart_job saved-at-home node2
-	restart_job saved-away node3
-fi
+server_runs_on hops node2
+server_runs_on returns node3
+move_server hops node3
+move_server hops node1
+move_server returns node1
+move_server returns node2
+stop_server hops
+stop_server returns
+step "the checkpoints of the old release restart"
+restart_job saved-at-home node2
+restart_job saved-away node3
 
-step "cfs upgrade waits for the jobs that have old helpers, and raises the level"
-must_fail "cfs-deputy" on node2 cfs upgrade
-must_be "the level" "$(says node2 's["level"]')" "$level"
-on node2 cfs upgrade --wait=5m </dev/null >"$out/wait" 2>&1 &
-waiter=$!
-eventually 30 "cfs upgrade waits" grep -qs "waiting for" "$out/wait"
-stop_journal moved-by-old
-stop_journal run-by-old
-((level < 9)) || job_of_owner restart --wait server
-wait "$waiter" || fail "the level was not raised: $(cat "$out/wait")"
-has_newest_level() { [[ $(says "$1" 's["level"]') == "$newest_level" ]]; }
-for node in "${nodes[@]}"; do eventually 30 "$node knows the new level" has_newest_level "$node"; done
-outdated="node1:/cluster node2:/cluster node2:/run/second-mount node3:/cluster"
-((level == 7)) || outdated=
-eventually 30 "cfs status names the mounts from level 7" outdated_mounts_are node3 "$outdated"
+if ((level < newest_level)); then
+	step "cfs upgrade waits for the jobs that have old helpers, and raises the level"
+	raise_level
+fi
 all_go_on
 move moved-by-new node3
 switch_node node1 new
-if moves_sockets; then
-	step "the old checkpoints restart at the new level, too"
-	restart_job saved-at-home node1
-	restart_job saved-away node2
-fi
+step "the old checkpoints restart a second time"
+restart_job saved-at-home node1
+restart_job saved-away node2
 
 step "the large file of the old release spreads"
 start_spreading node1 root
 await_spread /cluster/large "${nodes[@]}"
 for node in "${nodes[@]}"; do must_read_as "$node" /cluster/large "$out/large"; done
 
-if ((level >= 9)); then
+if uses_storage; then
 	step "the snapshots of all steps are whole"
 	for ((i = 1; i <= round; i++)); do read_round node3 "$i"; done
 	eventually 60 "a scrub is clean" scrub_is_clean node1 spread cold

@@ -1,5 +1,0 @@
-#!/bin/bash
-# SPDX-License-Identifier: GPL-2.0-or-later
-#
-# The cluster level, against the programs of version 0.2.0.
-exec "$(dirname "$0")/level.sh" 7b423747

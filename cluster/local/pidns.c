@@ -29,6 +29,13 @@ static int take_fd(int fd, struct pidns *ret_ns)
 	return 0;
 }
 
+bool pidns_is_initial(void)
+{
+	struct stat st;
+
+	return !stat("/proc/self/ns/pid", &st) && st.st_ino == 0xeffffffc; /* PROC_PID_INIT_INO */
+}
+
 int pidns_open(uint32_t thread, struct pidns *ret_ns)
 {
 	return take_fd(open(PROC_PATH("%u/ns/pid", thread), O_RDONLY | O_CLOEXEC), ret_ns);

@@ -3,6 +3,7 @@
 #ifndef CFS_CLUSTER_PIDNS_H
 #define CFS_CLUSTER_PIDNS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* The descriptor keeps the inode number from being reused. The caller closes it. */
@@ -11,6 +12,8 @@ struct pidns {
 	uint64_t ino;
 };
 
+/* Is the caller's namespace the machine's first, and not that of a container? */
+bool pidns_is_initial(void);
 /* The namespace of THREAD. 0 or -errno. */
 int pidns_open(uint32_t thread, struct pidns *ret_ns);
 /* 1 if THREAD is in NS or in a namespace below it; 0 if it is not, or is gone; or -errno. */

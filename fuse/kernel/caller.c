@@ -256,8 +256,7 @@ static char state_of(uint32_t thread)
 	return s.state;
 }
 
-/* Nanoseconds on a processor, plus one; 0: cannot be told. */
-static uint64_t time_of(uint32_t thread)
+uint64_t caller_run_ns(uint32_t thread)
 {
 	char text[96];
 
@@ -273,7 +272,7 @@ bool caller_went_on(uint32_t thread, bool may_sleep, uint64_t *mark)
 
 	if (state && state != 'R' && !(state == 'D' && may_sleep))
 		return true;
-	ns = time_of(thread);
+	ns = caller_run_ns(thread);
 	if (!*mark)
 		*mark = ns;
 	return ns >= *mark + ENOUGH_NS;
@@ -285,7 +284,7 @@ uint64_t caller_tick_ns(void)
 	char self[16] = "";
 
 	/* The /proc of another namespace shows other threads under the numbers that requests have. */
-	if (readlink("/proc/self", self, sizeof(self) - 1) < 0 || atoi(self) != getpid() || !time_of((uint32_t)getpid()))
+	if (readlink("/proc/self", self, sizeof(self) - 1) < 0 || atoi(self) != getpid() || !caller_run_ns((uint32_t)getpid()))
 		return 0;
 	return clock_getres(CLOCK_MONOTONIC_COARSE, &tick) < 0 ? 0 : (uint64_t)tick.tv_nsec;
 }

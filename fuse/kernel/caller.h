@@ -53,6 +53,8 @@ enum { CALLER_APPENDS = 1 << 0, CALLER_IN_PLACE = 1 << 1, CALLER_PIECES_SHIFT = 
 int caller_write_call(struct caller_reader *reader, uint32_t thread);
 void caller_reader_release(struct caller_reader *reader);
 
+/* Nanoseconds on a processor, plus one; 0: cannot be told. */
+uint64_t caller_run_ns(uint32_t thread);
 /*
  * THREAD was woken by a reply: has it dealt with it? MAY_SLEEP: it needs memory for that. MARK is 0 for the first question about
  * a reply, and is kept between them.

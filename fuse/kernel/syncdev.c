@@ -106,6 +106,8 @@ static void sync_if_due(struct syncdev *dev)
 		return;
 	dev->nr_syncing = dev->nr_writes;
 	dev->conf.sync(dev->conf.ctx);
+	if (dev->nr_syncing > 1)
+		dev->conf.hurry(dev->conf.ctx);
 }
 
 void syncdev_synced(struct syncdev *dev, int status)
@@ -157,6 +159,8 @@ static void on_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 		answer_writes(dev, dev->nr_writes, dev->end_status);
 		return;
 	}
+	if (dev->nr_syncing)
+		dev->conf.hurry(dev->conf.ctx);
 	/* An earlier daemon may have counted a page that it did not get to. */
 	if (is_again || (off <= latest && latest < off + (off_t)size)) {
 		dev->conf.kept->latest++;

@@ -3,7 +3,7 @@
  * How a mount hears of sync(2) and syncfs(2). Both calls write the dirty pages of the mount's block
  * device, and wait for them. The device is a loop device (blkdev.h) whose backing file is a FUSE
  * mount of its own, which is served here. One block is always dirty, and its WRITE is answered when
- * the mount's changes are durable. The kernel's flusher writes that block too, twice a minute.
+ * the mount's changes are durable. The kernel's flusher writes that block too, every 30 s or less.
  */
 #ifndef CFS_FUSE_SYNCDEV_H
 #define CFS_FUSE_SYNCDEV_H
@@ -26,6 +26,7 @@ struct syncdev_conf {
 	struct syncdev_kept *kept;
 	/* Shall make all changes so far durable, and then call syncdev_synced(). One at a time. */
 	void (*sync)(void *ctx);
+	void (*hurry)(void *ctx); /* More than one WRITE is unanswered. */
 	void *ctx;
 };
 

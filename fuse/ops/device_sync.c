@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * A sync has three steps: it waits for the stores into mapped files that the kernel has sent, syncs
- * all trees, and decides whether to report a loss.
+ * A sync has four steps: it waits for the stores into mapped files that the kernel has sent, looks
+ * whether anybody waits for it, syncs all trees, and decides whether to report a loss.
+ *
+ * Nobody waits if the kernel's flusher has written the block. Without the second step, every busy
+ * mount would make all replicas sync twice a minute or more.
  *
  * The kernel keeps the error of a WRITE for the next syncfs(2), but also drops it at a remount, and
  * logs each one. So a loss fails one WRITE whoever has caused that, and further ones only for a
@@ -24,8 +27,11 @@ struct device_sync {
 	struct syncdev *dev;
 	int device;
 	dev_t number;
-	struct worker *worker; /* NULL until there is a loss */
-	struct syncers syncers; /* the worker's result */
+	struct worker *worker; /* It looks at /proc. */
+	bool sees_callers, is_freed;
+	atomic_bool stops_looking;
+	bool may_have_callers; /* the worker's results */
+	struct syncers syncers;
 	uint64_t nr_signalled; /* settle_losses() at the last WRITE that failed for a loss */
 	void (*ended)(void *mount);
 };
@@ -60,25 +66,42 @@ static void find_callers(void *arg)
 static void on_trees_synced(void *ctx, int status)
 {
 	struct device_sync *s = ctx;
+	bool has_loss = !status && !s->ended && settle_has_untold_loss(s->m, true);
 
-	if (!status && !s->ended && settle_has_untold_loss(s->m, true)) {
-		status = s->worker ? 0 : worker_new(s->m->loop, &s->worker);
-		if (!status)
-			status = worker_do(s->worker, find_callers, s);
-		if (!status)
-			return;
-	}
-	syncdev_synced(s->dev, status);
+	if (!has_loss || (status = worker_do(s->worker, find_callers, s)) < 0)
+		syncdev_synced(s->dev, status);
+}
+
+static void sync_for_callers(void *arg)
+{
+	struct device_sync *s = arg;
+	int r;
+
+	if (s->ended || s->is_freed)
+		return;
+	r = s->may_have_callers ? settle_sync(s->m, on_trees_synced, s) : 0;
+	if (!s->may_have_callers || r < 0)
+		syncdev_synced(s->dev, r);
+}
+
+static void look_for_callers(void *arg)
+{
+	struct device_sync *s = arg;
+
+	s->may_have_callers = syncers_may_exist(&s->stops_looking);
+	while (worker_back(s->worker, sync_for_callers, s) < 0)
+		sleep(1);
 }
 
 static void on_stores_sent(void *ctx, int status)
 {
 	struct device_sync *s = ctx;
 
-	if (!status)
-		status = settle_sync(s->m, on_trees_synced, s);
-	if (status < 0)
+	s->may_have_callers = true;
+	if (status < 0 || !(settle_has_unsynced(s->m) || settle_has_untold_loss(s->m, true)))
 		syncdev_synced(s->dev, status);
+	else if (!s->sees_callers || worker_do(s->worker, look_for_callers, s) < 0)
+		sync_for_callers(s);
 }
 
 static void begin(void *ctx)
@@ -86,8 +109,17 @@ static void begin(void *ctx)
 	struct device_sync *s = ctx;
 	int r = kernel_wait_stores(s->m->top, on_stores_sent, s);
 
+	s->stops_looking = false;
 	if (r < 0)
 		syncdev_synced(s->dev, r);
+}
+
+/* The flusher does not write twice in so short a time, and a caller must not wait for the look. */
+static void hurry(void *ctx)
+{
+	struct device_sync *s = ctx;
+
+	s->stops_looking = true;
 }
 
 int device_sync_new(struct mount *m, struct syncdev_conf conf, struct device_sync **ret_sync)
@@ -102,8 +134,10 @@ int device_sync_new(struct mount *m, struct syncdev_conf conf, struct device_syn
 	}
 	*s = (struct device_sync){ .m = m, .device = conf.device };
 	conf.sync = begin;
+	conf.hurry = hurry;
 	conf.ctx = s;
-	r = fstat(conf.device, &st) < 0 ? -errno : 0;
+	s->sees_callers = syncers_are_visible();
+	r = fstat(conf.device, &st) < 0 ? -errno : worker_new(m->loop, &s->worker);
 	if (r == 0) {
 		s->number = st.st_rdev;
 		r = syncdev_new(&conf, &s->dev);
@@ -126,6 +160,7 @@ static void on_ended(void *ctx)
 void device_sync_end(struct device_sync *s, void (*done)(void *mount))
 {
 	s->ended = done;
+	hurry(s);
 	syncdev_end(s->dev, channel_is_unmounted(s->m->channel), on_ended);
 }
 
@@ -133,6 +168,7 @@ void device_sync_free(struct device_sync *s)
 {
 	if (!s)
 		return;
+	s->stops_looking = s->is_freed = true;
 	worker_free(s->worker);
 	syncdev_free(s->dev);
 	close(s->device);

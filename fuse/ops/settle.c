@@ -215,6 +215,14 @@ static void sync_trees(struct request *rq, struct fstree *t)
 	answer_sync(rq);
 }
 
+bool settle_has_unsynced(const struct mount *m)
+{
+	for (const struct fstree *t = m->trees; t; t = t->next)
+		if (t->nr_synced != t->nr_changes)
+			return true;
+	return false;
+}
+
 int settle_sync(struct mount *m, void (*done)(void *ctx, int status), void *ctx)
 {
 	struct request *rq = request_own(m->top, 0);

@@ -17,6 +17,8 @@ void settle_stop(struct mount *m);
  * machine, so only trees with changes that are not durable ask their server. Losses are no failure here. 0, or -ENOMEM: it does not.
  */
 int settle_sync(struct mount *m, void (*done)(void *ctx, int status), void *ctx);
+/* Would that ask a server? */
+bool settle_has_unsynced(const struct mount *m);
 /* The number of losses in all trees. */
 uint64_t settle_losses(const struct mount *m);
 /* Is there one that no sync of everything has reported to root, or if not TO_ROOT to anybody? */

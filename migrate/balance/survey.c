@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "cluster/config/config_balance.h"
+#include "cluster/local/pidns.h"
 #include "common/by_id.h"
 #include "common/cleanup.h"
 #include "common/file.h"
@@ -14,8 +15,6 @@
 #include "common/proc.h"
 #include "migrate/process/own_programs.h"
 #include "migrate/process/tree.h"
-
-#define HOST_PID_NAMESPACE 0xeffffffcu /* PROC_PID_INIT_INO of the kernel */
 
 enum { LOOKS = 3, LOOK_PAUSE_US = 4000 };
 
@@ -94,7 +93,7 @@ uint32_t survey_runnable(void)
 	uint32_t count = 0;
 
 	/* In a container, /proc/loadavg describes the host. */
-	if (tree_namespace(getpid(), "pid") != HOST_PID_NAMESPACE) {
+	if (!pidns_is_initial()) {
 		survey_each_process(count_process, &count);
 		return count;
 	}

@@ -39,6 +39,20 @@ check_sync() # NAME OPTION...
 	python syncs.py check "$dir/$1" /var/lib/cfs/synced
 }
 
+device_writes() { in_guest node2 sh -c 'awk "{ print \$5 }" /sys/block/loop?????*/stat'; }
+has_written_since() { (($(device_writes) >= $1 + 3)); }
+
+# While the server stands still, only a write that needs no sync can end.
+check_flusher()
+{
+	in_guest node2 sh -ec "echo unsynced >$dir/unsynced; sysctl -q vm.dirty_expire_centisecs=100 vm.dirty_writeback_centisecs=100"
+	in_guest node1 pkill -STOP -x cfsd
+	eventually 300 "the flusher's writes end" has_written_since "$(device_writes)"
+	in_guest node2 sh -c '(sync; : >/run/returned) >/dev/null 2>&1 & sleep 3; ! test -e /run/returned' || fail "sync does not wait"
+	in_guest node1 pkill -CONT -x cfsd
+	eventually 300 "sync returns" in_guest node2 test -e /run/returned
+}
+
 check_restarts()
 {
 	local worker signal pid
@@ -69,6 +83,8 @@ for debian; do
 	check_sync syncfs --kills 3
 	step "sync"
 	check_sync sync --all
+	step "the kernel's flusher causes no sync"
+	check_flusher
 	step "the daemon is killed ten times, and replaced twice"
 	check_restarts
 

@@ -70,14 +70,21 @@ int inet_socket_open(const struct inet_socket *socket)
 	return TAKE_FD(fd);
 }
 
-static int add(struct inet_sockets *sockets, struct inet_socket *socket, bool with_port)
+struct listing {
+	struct inet_sockets *sockets;
+	bool with_port;
+};
+
+static int add(void *ctx, struct inet_socket *socket)
 {
+	const struct listing *listing = ctx;
+	struct inet_sockets *sockets = listing->sockets;
 	_cleanup_close_ int fd = inet_socket_open(socket);
 	struct stat st;
 
 	if (fd < 0)
 		return fd == -EBADF ? 0 : fd;
-	if (inet_socket_read(fd, socket) != with_port) {
+	if (inet_socket_read(fd, socket) != listing->with_port) {
 		sockets->lacks_some |= socket->key.protocol != 0;
 		return 0;
 	}
@@ -88,7 +95,7 @@ static int add(struct inet_sockets *sockets, struct inet_socket *socket, bool wi
 	return ARRAY_ADD(sockets->v, sockets->nr, *socket);
 }
 
-static int add_process(struct inet_sockets *sockets, const struct tree_proc *proc, bool with_port)
+static int walk_process(const struct tree_proc *proc, inet_socket_fn fn, void *ctx)
 {
 	static const char prefix[] = "socket:[";
 	_cleanup_dir_ DIR *d = opendir(PROC_PATH("%d/fd", proc->pid));
@@ -105,11 +112,21 @@ static int add_process(struct inet_sockets *sockets, const struct tree_proc *pro
 			continue;
 		socket.fd = (int)strtol(e->d_name, NULL, 10);
 		socket.inode = (uint32_t)strtoul(link + strlen(prefix), NULL, 10);
-		r = add(sockets, &socket, with_port);
+		r = fn(ctx, &socket);
 		if (r)
 			return r;
 	}
 	return 0;
+}
+
+int inet_sockets_walk(pid_t root, inet_socket_fn fn, void *ctx)
+{
+	_cleanup_tree_ struct tree tree = { 0 };
+	int r = tree_read(&tree, root);
+
+	for (size_t i = 0; !r && i < tree.nr; i++)
+		r = walk_process(&tree.procs[i], fn, ctx);
+	return r;
 }
 
 static int by_inode(const void *a, const void *b)
@@ -121,14 +138,11 @@ static int by_inode(const void *a, const void *b)
 
 static int list(struct inet_sockets *sockets, pid_t root, bool with_port)
 {
-	_cleanup_tree_ struct tree tree = { 0 };
 	size_t nr = 0;
 	int r;
 
 	inet_sockets_release(sockets);
-	r = tree_read(&tree, root);
-	for (size_t i = 0; !r && i < tree.nr; i++)
-		r = add_process(sockets, &tree.procs[i], with_port);
+	r = inet_sockets_walk(root, add, &(struct listing){ sockets, with_port });
 	if (sockets->nr)
 		qsort(sockets->v, sockets->nr, sizeof(*sockets->v), by_inode);
 	for (size_t i = 0; i < sockets->nr; i++)

@@ -33,6 +33,11 @@ bool inet_socket_read(int fd, struct inet_socket *socket);
 /* A descriptor of our own, or -errno; -EBADF if the process has closed the socket. */
 int inet_socket_open(const struct inet_socket *socket);
 
+typedef int (*inet_socket_fn)(void *ctx, struct inet_socket *socket);
+
+/* Calls FN, until it fails, with pid, fd and inode of each socket of any kind in the tree of ROOT.
+ */
+int inet_sockets_walk(pid_t root, inet_socket_fn fn, void *ctx);
 /* Replaces SOCKETS with those of ROOT and its descendants that have a port. 0 or -errno. */
 int inet_sockets_list(struct inet_sockets *sockets, pid_t root);
 /* The same for those that have no port yet. */

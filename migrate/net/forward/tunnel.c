@@ -17,6 +17,7 @@
 #include "common/log.h"
 #include "common/text_file.h"
 #include "common/unix.h"
+#include "migrate/net/forward/bound.h"
 #include "migrate/net/forward/detour.h"
 #include "migrate/net/forward/echo.h"
 #include "migrate/net/forward/forwarder.h"
@@ -68,6 +69,8 @@ struct tunnel {
 	struct port_set had; /* the ports of the listeners when the gateway was lost */
 	bool told_shortage, told_lost_port;
 	struct taken_port *taken;
+	bool lists_bound; /* the kernel does; otherwise bound.h finds those sockets */
+	struct seen_socket *seen;
 	struct detours detours;
 	struct host host;
 	struct echoes echoes;
@@ -462,6 +465,13 @@ static void add_to_list(void *ctx, const struct inet_entry *e)
 		list->err = -ENOMEM;
 }
 
+static int add_bound(struct tunnel *t, struct socket_list *list)
+{
+	for (size_t i = 0; i < list->nr; i++)
+		bound_note_listed(&t->seen, &list->v[i]);
+	return has_job_ended(t) ? 0 : bound_each(&t->seen, t->f->rec.init, add_to_list, list);
+}
+
 static bool are_alike(const struct socket_list *a, const struct socket_list *b)
 {
 	bool is_alike = a->nr == b->nr;
@@ -485,6 +495,7 @@ static int refresh_list(struct tunnel *t)
 		return 0;
 	r = inet_diag_each(t->diag, IPPROTO_TCP, INET_STATES_ALL, add_to_list, &list);
 	r = r ? r : inet_diag_each(t->diag, IPPROTO_UDP, INET_STATES_ALL, add_to_list, &list);
+	r = r || t->lists_bound ? r : add_bound(t, &list);
 	r = r ? r : list.err;
 	if (!r && are_alike(&list, &t->list))
 		t->list_at_ms = now + LIST_AGE_MAX_MS;
@@ -758,6 +769,7 @@ int tunnel_run(struct forwarder *f)
 	t->echoes.ns = t->ns;
 	read_owner(t);
 	t->diag = inet_diag_open(t->ns);
+	t->lists_bound = bound_are_listed();
 	t->host = (struct host){ &t->detours, &t->ephemeral, f->rec.init, .diag = t->diag };
 	t->tun = t->detours.tun = network_open_tun(t->ns);
 	r = t->tun < 0 ? t->tun : inet_raw_open(&t->raw, t->ns, INET_RAW_MARK);

@@ -174,7 +174,13 @@ static int make_job_side(struct creation *c)
 	struct rtnl_link link;
 	int r;
 
-	mnl_attr_put_strz(h, IFLA_IFNAME, JOB_SIDE);
+	if (!rtnl_link_by_name(c->job, JOB_SIDE, &link))
+		return -EEXIST;
+	/*
+	 * The kernel makes JOB_SIDE of this. Linux 6.12 would look for that name itself among the
+	 * node's links, and refuse it if the node has one too.
+	 */
+	mnl_attr_put_strz(h, IFLA_IFNAME, "eth%d");
 	mnl_attr_put_u32(h, IFLA_LINK, (uint32_t)l->uplink);
 	mnl_attr_put_u32(h, IFLA_NET_NS_FD, (uint32_t)l->ns);
 	if (c->mac)

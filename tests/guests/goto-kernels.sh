@@ -5,7 +5,9 @@
 #
 # An ordinary user's program that keeps writing and remapping its memory moves between the kernels of
 # two Debian releases, there and back, and gives the result of its twin that nobody has disturbed.
-# From Linux 6.12 its memory is copied while it runs, or fetched later.
+# From Linux 6.12 its memory is copied while it runs, or fetched later. Then come the sockets that
+# these kernels treat differently from newer ones.
+# shellcheck disable=SC2016 # for the nodes' shells
 . "$(dirname "$0")/../lib/functions.sh"
 requires_guests
 requires_program python3
@@ -18,6 +20,8 @@ as_user() { in_guest "$1" setpriv --reuid 1000 --regid 1000 --clear-groups sh -c
 output() { in_guest node1 cat /cluster/u/output; }
 has_said() { (($(output | grep -c "^$1") >= $2)); } # WORD TIMES
 runs_on() { [[ $(in_guest node1 cat "/cluster/proc/$pid/where") == "$1" ]]; }
+holds_port() { [[ $(in_guest "$1" ss -Hltnp "sport = $2") == *cfs-forward* ]]; } # NODE PORT
+is_greeted_by() { [[ $(in_guest node1 bash -c 'cat </dev/tcp/10.98.0.77/7001' 2>/dev/null) == "$1" ]]; } # NODE
 
 # What an installed Debian sets at boot, and a guest does not.
 set_sysctls() # NODE
@@ -62,6 +66,29 @@ check_move() # FROM TO
 	eventually 60 "it goes on" has_said at $((++moves))
 }
 
+# Linux 6.1 does not list such a socket. Home must keep its port all the same.
+check_bound_port()
+{
+	local bind='import socket, time; s = socket.socket(); s.bind(("127.0.0.1", 7000))'
+	as_user node1 "cd /; setsid -f python3 -c '$bind; print(\"bound\", flush=True); time.sleep(9999)' </dev/null >>/cluster/u/output 2>&1"
+	eventually 60 "it has the port" has_said bound 1
+	as_user node1 "echo node2 >/cluster/proc/$(in_guest node1 pgrep -nx python3)/goto" || fail "the move to node2"
+	eventually 10 "home holds the port" holds_port node1 7000
+	must_fail "Address already in use" in_guest node1 python3 -c "$bind"
+}
+
+# The job's link has the same name as the node's.
+check_own_address()
+{
+	local greeter='import os, socket
+for client, _ in iter(socket.create_server(("", 7001)).accept, None): client.send(os.uname().nodename.encode()); client.close()'
+	in_guest node1 cfs ip add 10.98.0.64/28
+	in_guest node1 sh -c 'cd /; setsid -f cfs run --ip 10.98.0.77 python3 -c "$0" </dev/null >>/cluster/u/output 2>&1' "$greeter"
+	eventually 60 "it answers" is_greeted_by node1
+	in_guest node1 cfs migrate "$(in_guest node1 pgrep -nx python3)" node2 || fail "the move to node2"
+	eventually 60 "it answers from node2" is_greeted_by node2
+}
+
 move_between() # DEBIAN-OF-NODE1 DEBIAN-OF-NODE2
 {
 	local node result steps
@@ -97,6 +124,11 @@ move_between() # DEBIAN-OF-NODE1 DEBIAN-OF-NODE2
 	read -r _ steps _ <<<"$result"
 	must_be "its result" "$result" "$(python3 "$program" "$steps" | tail -n 1)"
 	step "$result, as its twin's"
+
+	step "a port that a process has only bound"
+	check_bound_port
+	step "a job with an address of its own"
+	check_own_address
 	guests down
 }
 

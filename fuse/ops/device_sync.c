@@ -22,6 +22,9 @@
 #include "fuse/ops/settle.h"
 #include "fuse/request/kernel_wait.h"
 
+/* A mount that has been quiet for so long syncs in any case, so that later calls need no server. */
+enum { QUIET_MS = 300000 };
+
 struct device_sync {
 	struct mount *m;
 	struct syncdev *dev;
@@ -32,6 +35,8 @@ struct device_sync {
 	atomic_bool stops_looking;
 	bool may_have_callers; /* the worker's results */
 	struct syncers syncers;
+	uint64_t nr_changes,
+		changed_ms; /* of all trees, and the WRITE that first found that many */
 	uint64_t nr_signalled; /* settle_losses() at the last WRITE that failed for a loss */
 	void (*ended)(void *mount);
 };
@@ -93,6 +98,18 @@ static void look_for_callers(void *arg)
 		sleep(1);
 }
 
+static bool is_quiet(struct device_sync *s)
+{
+	uint64_t nr_changes = 0, now_ms = uv_now(s->m->loop);
+
+	for (const struct fstree *t = s->m->trees; t; t = t->next)
+		nr_changes += t->nr_changes;
+	if (nr_changes != s->nr_changes)
+		s->changed_ms = now_ms;
+	s->nr_changes = nr_changes;
+	return settle_has_unsynced(s->m) && now_ms >= s->changed_ms + QUIET_MS;
+}
+
 static void on_stores_sent(void *ctx, int status)
 {
 	struct device_sync *s = ctx;
@@ -100,7 +117,7 @@ static void on_stores_sent(void *ctx, int status)
 	s->may_have_callers = true;
 	if (status < 0 || !(settle_has_unsynced(s->m) || settle_has_untold_loss(s->m, true)))
 		syncdev_synced(s->dev, status);
-	else if (!s->sees_callers || worker_do(s->worker, look_for_callers, s) < 0)
+	else if (!s->sees_callers || is_quiet(s) || worker_do(s->worker, look_for_callers, s) < 0)
 		sync_for_callers(s);
 }
 

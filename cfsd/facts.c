@@ -106,6 +106,19 @@ static bool has_cgroup2(void)
 	return false;
 }
 
+static json_t *find_mounts_without_sync(void)
+{
+	_cleanup_mounts_ struct mounts m = { 0 };
+	json_t *dirs = json_array();
+
+	mounts_read(&m, 0);
+	for (size_t i = 0; i < m.nr; i++)
+		if (strcmp(m.v[i].type, MOUNTS_TYPE) == 0 &&
+		    mounts_is_files(m.v[i].type, m.v[i].source))
+			json_array_append_new(dirs, safe_string(m.v[i].dir));
+	return dirs;
+}
+
 static json_int_t effective_capabilities(void)
 {
 	struct __user_cap_header_struct header = { .version = _LINUX_CAPABILITY_VERSION_3 };
@@ -142,6 +155,7 @@ static void gather(uv_work_t *work)
 			  safe_string(kernel.release), "cgroup2", has_cgroup2(), "capabilities",
 			  effective_capabilities(), "disk", measure_disk(f->state_dir));
 	add_trials(f, facts);
+	json_object_set_new(facts, "mounts_without_sync", find_mounts_without_sync());
 	if (criu_problem)
 		json_object_set_new(facts, "criu_problem", safe_string(criu_problem));
 	json_object_set_new(facts, "users", read_accounts("passwd"));

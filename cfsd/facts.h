@@ -10,6 +10,7 @@
  *                          userfaultfd
  *   append_mapping         whether a file that is open for appending can be mapped shared; null if
  *                          cfsd cannot mount
+ *   mounts_without_sync    the directories of the mounts that have no loop device
  *   capabilities           the effective set of cfsd, as a number
  *   criu_problem           cause and remedy; missing if CRIU is usable
  *   disk                   dir, size, free, inodes, free_inodes; or dir and error

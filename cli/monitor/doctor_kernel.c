@@ -68,9 +68,23 @@ static void check_features(struct doctor *d, const char *name, const json_t *fac
 			      "Upgrade CFS there, and restart cfsd.");
 }
 
+static void check_mounts(struct doctor *d, const char *name, const json_t *facts)
+{
+	const json_t *dirs = json_object_get(facts, "mounts_without_sync");
+
+	for (size_t i = 0; i < json_array_size(dirs); i++)
+		doctor_report(
+			d, DOCTOR_WARNING, name,
+			json_sprintf("sync makes nothing durable in %s on %s, because that mount "
+				     "has no loop device",
+				     json_string_value(json_array_get(dirs, i)) ?: "", name),
+			"Unmount it, and mount it again without the option nosyncfs.");
+}
+
 static void check_kernel(struct doctor *d, const char *name, const json_t *facts)
 {
 	check_features(d, name, facts);
+	check_mounts(d, name, facts);
 	for (size_t i = 0; i < ARRAY_LEN(capabilities); i++)
 		if (!(field_count(facts, "capabilities") >> capabilities[i].bit & 1))
 			doctor_report(

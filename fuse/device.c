@@ -28,7 +28,6 @@ static _Noreturn void serve_backing(const struct held *held, struct syncdev_kept
 	struct syncdev *dev;
 	int r;
 
-	held_signals(SIG_BLOCK);
 	r = uv_loop_init(&loop) ?: syncdev_new(&conf, &dev);
 	if (write(ready, &r, sizeof(r)) > 0 && r == 0)
 		uv_run(&loop, UV_RUN_DEFAULT);

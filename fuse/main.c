@@ -34,6 +34,7 @@
 #include "fuse/device.h"
 #include "fuse/held.h"
 #include "fuse/restart/kept.h"
+#include "fuse/ops/loss_mark.h"
 #include "fuse/options.h"
 #include "fuse/remount.h"
 #include "fuse/serve.h"
@@ -45,7 +46,7 @@
 #define EXIT_USAGE 1
 #define SNAPSHOT_RETRY_S 60
 #define DEFAULT_SOURCE "cfs"
-#define WAIVER "or add the mount option nosyncfs, with which sync(2) makes nothing durable"
+#define WAIVER "or add the mount option nosyncfs (after cfs up, in /etc/fstab), with which sync(2) makes nothing durable"
 
 struct program {
 	struct options options;
@@ -92,7 +93,8 @@ static const char *find_dir(struct program *p, char *text, size_t len)
 	struct stat st;
 
 	if (!realpath(p->options.dir, p->dir) || stat(p->dir, &st) < 0)
-		snprintf(text, len, "%s: %s", p->options.dir, strerror(errno));
+		snprintf(text, len, "%s: %s%s", p->options.dir, strerror(errno),
+			 errno == ENOTCONN ? ", because the mount there has lost its daemon: unmount it first" : "");
 	else if (!S_ISDIR(st.st_mode))
 		snprintf(text, len, "%s: %s", p->dir, strerror(ENOTDIR));
 	else if (attach_is_mounted(p->dir))
@@ -369,7 +371,6 @@ static int start_holder(struct program *p, const char *proc_dir, int argc, char 
 
 	/* The holder and its daemons inherit it. Without it only `cfs leave` would not wait for them. */
 	barrier_enlist();
-	held_signals(SIG_BLOCK);
 	if (r == 0 && !p->options.foreground && (child = fork()) < 0) {
 		r = -errno;
 		startup_init(&s, p->dir, proc_dir, false);
@@ -438,6 +439,8 @@ static int start(struct program *p, int argc, char **argv)
 	const char *cause;
 	int r;
 
+	/* From here on an interrupted command would leave a mount without a daemon. */
+	held_signals(SIG_BLOCK);
 	p->numbers = devnum_of(&key);
 	p->held = held_none();
 	p->device.fd = -1;
@@ -465,6 +468,8 @@ int main(int argc, char **argv)
 		return EXIT_MOUNT;
 	if (!held)
 		close_range(3, ~0u, 0);
+	if (argc == 4 && !strcmp(argv[1], "--mark-loss"))
+		_exit(loss_mark_main(argv[2], argv[3]));
 	r = options_parse(&p->options, argc, argv, text, sizeof(text));
 	if (r < 0 || p->options.help || p->options.version)
 		return usage(&p->options, r, text);

@@ -57,8 +57,10 @@ struct daemon {
 	struct affinity *affinity;
 	const struct held *held;
 	const char *program;
+	pid_t holder;
 	struct device_sync *device_sync; /* NULL: the mount has none */
 	int nr_mounts;
+	bool is_fs_gone;
 	unsigned nr_end_signals[2]; /* that it got itself, and that its holder has passed on */
 	bool has_unmounted; /* by itself, for the first of those */
 };
@@ -80,6 +82,7 @@ static void on_fs_gone(void *user)
 	struct daemon *d = user;
 
 	log_info("mount", "%s is unmounted", d->mount.conf.dir);
+	d->is_fs_gone = true;
 	attach_remove_proc(kept_head(d->mount.kept)->proc_dir);
 	if (d->device_sync)
 		device_sync_end(d->device_sync, mount_gone);
@@ -138,6 +141,11 @@ static void hand_over(const struct daemon *d)
 	const char *dir = d->mount.conf.dir;
 	int status = 0;
 
+	if (getppid() != d->holder) {
+		log_warn("mount", "SIGHUP is ignored, because cfs-holder was killed, and nobody would start a new daemon for %s: unmount it "
+			 "and mount it again", dir);
+		return;
+	}
 	/* A mount of version 0.4.0 needs nothing that any program lacks, but it does need a kernel that repeats requests. */
 	if (d->held->fds[HELD_FS_PENDING] >= 0) {
 		pid_t pid = spawn_without_loop(d->program, (const char *[]){ d->program, "--can-take-over", NULL }, STDERR_FILENO, true);
@@ -325,6 +333,7 @@ int serve(struct mount_conf *conf, const struct held *held, unsigned pid_bits, c
 		d->nr_mounts = 2;
 		d->held = held;
 		d->program = program;
+		d->holder = getppid();
 		conf->fd = held->fds[HELD_FS];
 		conf->pending_fd = MAX(held->fds[HELD_FS_PENDING], 0);
 		conf->has_syncdev = held->fds[HELD_DEVICE] >= 0;
@@ -357,6 +366,9 @@ int serve(struct mount_conf *conf, const struct held *held, unsigned pid_bits, c
 	log_info("mount", again ? "a new daemon has taken over %s" : "%s is mounted", conf->dir);
 	startup_report(NULL);
 	uv_run(&d->loop, UV_RUN_DEFAULT);
+	/* After a second signal the files are detached, but not gone. */
+	if (!d->is_fs_gone)
+		attach_remove_proc(kept_head(conf->kept)->proc_dir);
 	tear_down(d);
 	free(d);
 	return 0;

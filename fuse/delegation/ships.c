@@ -86,6 +86,7 @@ static void lose(struct ship *sh, const char *why)
 	for (size_t at = 0; batch_next(sh->packed.keys.p, sh->packed.keys.len, &at, &it) > 0;)
 		if (*(const char *)it.key == META_INODE)
 			note_lost_inode(sh->t, meta_key_inode(it.key, it.klen));
+	mount_note_loss(sh->t->m);
 	sh->t->kept->nr_lost_ships++;
 	if (sh->msg.number > s->lost_last)
 		s->lost_first = sh->msg.number;

@@ -136,7 +136,8 @@ static void dirty_next(void *arg)
 		if (!has_warned)
 			log_error("mount",
 				  "sync(2) waits, because the mount's loop device cannot be "
-				  "written: %s",
+				  "written (%s): if lsblk shows it as read-only, run blockdev "
+				  "--setrw on it",
 				  strerror(-r));
 		has_warned = true;
 		sleep(1);

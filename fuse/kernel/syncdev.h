@@ -16,6 +16,7 @@ struct syncdev;
 struct syncdev_kept {
 	struct channel_init init;
 	uint32_t latest; /* the page that was made dirty last */
+	bool loss_mark_is_due; /* for fuse/ops/loss_mark.h */
 };
 
 struct syncdev_conf {

@@ -6,9 +6,9 @@
  * Nobody waits if the kernel's flusher has written the block. Without the second step, every busy
  * mount would make all replicas sync twice a minute or more.
  *
- * The kernel keeps the error of a WRITE for the next syncfs(2), but also drops it at a remount, and
- * logs each one. So a loss fails one WRITE whoever has caused that, and further ones only for a
- * caller who can be seen and has not been told.
+ * The kernel reports a marked loss by itself (loss_mark.h), but perhaps only to another user than
+ * root. So the WRITE fails as well for a caller who can be seen and has not been told. The kernel
+ * gives that error to the next syncfs(2), which makes it the substitute for a mark that has failed.
  */
 #include "fuse/ops/device_sync.h"
 
@@ -19,6 +19,7 @@
 
 #include "common/worker.h"
 #include "fuse/kernel/syncers.h"
+#include "fuse/ops/loss_mark.h"
 #include "fuse/ops/settle.h"
 #include "fuse/request/kernel_wait.h"
 
@@ -28,6 +29,7 @@ enum { QUIET_MS = 300000 };
 struct device_sync {
 	struct mount *m;
 	struct syncdev *dev;
+	struct loss_mark *mark;
 	int device;
 	dev_t number;
 	struct worker *worker; /* It looks at /proc. */
@@ -53,7 +55,7 @@ static void judge_losses(void *arg)
 		 */
 		settle_note_told(s->m, !who->has_user);
 	else
-		is_news &= s->nr_signalled != nr_losses;
+		is_news &= loss_mark_has_failed(s->mark) && s->nr_signalled != nr_losses;
 	if (is_news)
 		s->nr_signalled = nr_losses;
 	syncdev_synced(s->dev, is_news ? -EIO : 0);
@@ -68,12 +70,22 @@ static void find_callers(void *arg)
 		sleep(1);
 }
 
+static void on_marked(void *ctx)
+{
+	struct device_sync *s = ctx;
+	int r = worker_do(s->worker, find_callers, s);
+
+	if (r < 0)
+		syncdev_synced(s->dev, r);
+}
+
 static void on_trees_synced(void *ctx, int status)
 {
 	struct device_sync *s = ctx;
-	bool has_loss = !status && !s->ended && settle_has_untold_loss(s->m, true);
 
-	if (!has_loss || (status = worker_do(s->worker, find_callers, s)) < 0)
+	if (!status && !s->ended && settle_has_untold_loss(s->m, true))
+		loss_mark_await(s->mark, on_marked, s);
+	else
 		syncdev_synced(s->dev, status);
 }
 
@@ -157,7 +169,8 @@ int device_sync_new(struct mount *m, struct syncdev_conf conf, struct device_syn
 	r = fstat(conf.device, &st) < 0 ? -errno : worker_new(m->loop, &s->worker);
 	if (r == 0) {
 		s->number = st.st_rdev;
-		r = syncdev_new(&conf, &s->dev);
+		s->mark = loss_mark_new(m, s->number, &conf.kept->loss_mark_is_due);
+		r = s->mark ? syncdev_new(&conf, &s->dev) : -ENOMEM;
 	}
 	if (r < 0) {
 		device_sync_free(s);
@@ -187,6 +200,7 @@ void device_sync_free(struct device_sync *s)
 		return;
 	s->stops_looking = s->is_freed = true;
 	worker_free(s->worker);
+	loss_mark_free(s->mark);
 	syncdev_free(s->dev);
 	close(s->device);
 	free(s);

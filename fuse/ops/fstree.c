@@ -111,6 +111,8 @@ static void ask_size(void *ctx, uint64_t ino)
 static void note_loss(struct fstree *t)
 {
 	log_warn("mount", "the servers lost recent changes in filesystem %u: changes that were not synced may be gone", t->fs);
+	if (t->nr_changes || t->nr_changing)
+		mount_note_loss(t->m);
 	t->kept->nr_losses += t->nr_synced != t->nr_changes || t->nr_changing;
 	t->kept->nr_any_losses += t->nr_changes || t->nr_changing;
 }

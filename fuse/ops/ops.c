@@ -14,6 +14,7 @@
 #include "fuse/kernel/statx.h"
 #include "fuse/request/foreign.h"
 #include "fuse/request/reply.h"
+#include "fuse/ops/loss_mark.h"
 #include "fuse/ops/settle.h"
 #include "fuse/snapshot/snapshot_ops.h"
 #include "fuse/snapshot/views.h"
@@ -258,11 +259,24 @@ EITHER(readdir, fuse_op_readdir, (, size_t size, off_t off, FI), (, size, off, f
 EITHER(readdirplus, fuse_op_readdirplus, (, size_t size, off_t off, FI), (, size, off, fi))
 EITHER(releasedir, fuse_op_releasedir, (, FI), (, fi))
 
+/* Defines marked_NAME(), which passes a request to loss_mark_op_NAME() or to OTHER. */
+#define MARKED(name, other, params, args)                                             \
+	static void marked_##name(fuse_req_t req, fuse_ino_t ino LIST params)         \
+	{                                                                             \
+		(ino == LOSS_MARK_INO ? loss_mark_op_##name : other)(req, ino LIST args); \
+	}
+
+MARKED(lookup, either_lookup, (, const char *name), (, name))
+MARKED(getattr, either_getattr, (, FI), (, fi))
+MARKED(open, either_open, (, FI), (, fi))
+MARKED(read, either_read, (, size_t size, off_t off, FI), (, size, off, fi))
+MARKED(write, fuse_op_write, (, const char *buf, size_t size, off_t off, FI), (, buf, size, off, fi))
+
 const struct fuse_lowlevel_ops ops_table = {
-	.lookup = either_lookup,
+	.lookup = marked_lookup,
 	.forget = fuse_op_forget,
 	.forget_multi = fuse_op_forget_multi,
-	.getattr = either_getattr,
+	.getattr = marked_getattr,
 	.setattr = fuse_op_setattr,
 	.readlink = either_readlink,
 	.mknod = fuse_op_mknod,
@@ -273,9 +287,9 @@ const struct fuse_lowlevel_ops ops_table = {
 	.rename = ll_rename,
 	.link = ll_link,
 	.create = fuse_op_create,
-	.open = either_open,
-	.read = either_read,
-	.write = fuse_op_write,
+	.open = marked_open,
+	.read = marked_read,
+	.write = marked_write,
 	/* Nothing waits here to be written: flush only tells whose locks end. */
 	.flush = either_flush,
 	.release = either_release,

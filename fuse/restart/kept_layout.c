@@ -86,8 +86,9 @@ AT(struct kept_view, top, 8);
 AT(struct kept_view, nr_lookups, 16);
 AT(struct kept_view, slot, 24);
 
-SIZE(struct syncdev_kept, 260);
+SIZE(struct syncdev_kept, 264);
 AT(struct syncdev_kept, latest, 256);
+AT(struct syncdev_kept, loss_mark_is_due, 260);
 
 SIZE(struct wire_attr, 96);
 

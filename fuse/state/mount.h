@@ -73,6 +73,8 @@ struct mount {
 
 	struct kept *kept; /* what outlives the daemon */
 	uint64_t started;  /* tells this daemon from earlier ones */
+	void (*on_loss)(void *ctx); /* Called before a loss is counted that a sync must report; may be NULL. */
+	void *on_loss_ctx;
 	uint64_t last_fh;
 	uint64_t nr_stores; /* requests with `is_store` so far */
 	bool warned_of_level, warned_of_acls; /* The log has said why an ACL was refused, and why one is not evaluated. */
@@ -99,6 +101,12 @@ struct mount {
 	struct request *free_requests;
 	size_t nr_free_requests;
 };
+
+static inline void mount_note_loss(struct mount *m)
+{
+	if (m->on_loss)
+		m->on_loss(m->on_loss_ctx);
+}
 
 static inline struct mount *mount_of(fuse_req_t req)
 {

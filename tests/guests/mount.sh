@@ -16,6 +16,7 @@ dir=/cluster/one
 python() { in_guest node2 /usr/bin/python3 "$CFS_SRCDIR/tests/lib/$1" "${@:2}"; }
 mount_daemon() { in_guest node2 pgrep -nx mount.fuse.cfs; }
 daemon_is_replaced() { local pid; pid=$(mount_daemon) && [[ $pid != "$1" ]]; } # PID
+kernel_errors() { in_guest node2 dmesg | grep 'I/O error' || true; }
 has_no_device() { ! in_guest node2 ls /sys/block | grep -E 'loop[0-9]{5}'; }
 
 lose_power()
@@ -53,6 +54,27 @@ check_flusher()
 	eventually 300 "sync returns" in_guest node2 test -e /run/returned
 }
 
+# node1 loses what it has not synced. The first call takes the block's error, so the second depends on the superblock's.
+check_loss()
+{
+	local caller
+	in_guest node2 /usr/bin/python3 -c 'import ctypes, os, sys, time
+fds = [os.open(sys.argv[1], os.O_RDONLY) for _ in range(2)]
+os.mkdir(sys.argv[1] + "/lost")
+open("/run/opened", "w").close()
+while not os.path.exists("/run/go"):
+    time.sleep(0.1)
+os.listdir(sys.argv[1])
+sys.exit([ctypes.CDLL(None).syncfs(fd) for fd in 2 * fds] != [-1, -1, 0, 0])' $dir &
+	caller=$!
+	eventually 120 "the descriptors are open" in_guest node2 test -e /run/opened
+	guests kill node1
+	guests boot node1
+	guests start node1
+	in_guest node2 touch /run/go
+	wait "$caller" || fail "not every descriptor was told once"
+}
+
 check_restarts()
 {
 	local worker signal pid
@@ -85,12 +107,15 @@ for debian; do
 	check_sync sync --all
 	step "the kernel's flusher causes no sync"
 	check_flusher
+	step "syncfs reports a loss"
+	check_loss
+	errors=$(kernel_errors)
 	step "the daemon is killed ten times, and replaced twice"
 	check_restarts
 
 	step "the unmounting leaves no device and no error"
 	in_guest node2 umount /cluster
 	eventually 120 "the loop device is removed" has_no_device
-	must_be "the kernel's errors" "$(in_guest node2 dmesg | grep 'I/O error' || true)" ""
+	must_be "the kernel's errors" "$(kernel_errors)" "$errors"
 	guests down
 done

@@ -55,6 +55,27 @@ must_be "the daemon" "$(on node1 pgrep -x mount.fuse.cfs)" "$daemon"
 on node1 umount /cluster
 eventually 20 "the holder and the daemon end" has_no_daemon
 
+step "and when its holder was killed"
+on node1 mount.fuse.cfs cfs /cluster -o log=$log
+on node1 pkill -KILL -x cfs-holder
+eventually 20 "the holder is gone" on node1 sh -c '! pgrep -r R,S,D -x cfs-holder'
+on node1 pkill -HUP -x mount.fuse.cfs
+eventually 20 "the log says why" on node1 grep -q 'SIGHUP is ignored, because cfs-holder was killed' $log
+on node1 cat /cluster/after-sighup >/dev/null
+
+step "a second SIGTERM takes the processes' mount away too"
+on node1 bash -c 'cd /cluster; daemon=$(pgrep -x mount.fuse.cfs)
+	while kill $daemon 2>/dev/null; do sleep 0.2; done'
+nothing_is_left
+
+step "an interrupted command leaves no mount without a daemon"
+for ms in 1 2 3 5 8 12 17 25 40 60; do
+	on node1 timeout --foreground -s INT "$(printf 0.%03d $ms)" mount.fuse.cfs cfs /cluster || true
+	on node1 ls /cluster >/dev/null || fail "a signal after $ms ms has left a dead mount"
+	on node1 sh -c '! mountpoint -q /cluster || umount /cluster'
+	eventually 20 "the holder and the daemon end" has_no_daemon
+done
+
 mount_as old-holder nosyncfs,log=$log
 
 # The last changes leave a mount some milliseconds after they were acknowledged, so the writer itself kills the daemon.

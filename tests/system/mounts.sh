@@ -79,7 +79,7 @@ step "one SIGTERM to all is not a second one: who uses the mount keeps it"
 on node1 bash -ec 'cd /cluster; daemon=$(pgrep -x mount.fuse.cfs); holder=$(pgrep -x cfs-holder)
 	kill $daemon; sleep 0.3; kill $holder; sleep 0.7; ls >/dev/null
 	kill $holder; timeout 120 tail --pid=$holder -f /dev/null' || fail "the mount ends too early, or not at the second signal"
-on node1 umount /run/cfs/proc/cluster
+must_be "the mounts that are left" "$(mounts node1)" 0
 mount_on node1
 
 step "what a killed mount has left behind does not mislead cfs"

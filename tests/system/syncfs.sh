@@ -113,6 +113,24 @@ must_fail "Input/output error" on node2 sync -f /cluster
 on node2 sync -f /cluster
 must_fail "Input/output error" on node2 sync /cluster	# The directory itself is told, too.
 
+step "every descriptor that was open at a loss is told once, also after a read-only remount"
+on node2 mkdir /cluster/told
+exec {report}< <(on node2 python3 -uc 'import ctypes, os, time
+from concurrent.futures import ThreadPoolExecutor
+syncfs, fds = ctypes.CDLL(None).syncfs, [os.open("/cluster", os.O_RDONLY) for _ in range(8)]
+print("ready")
+while not os.path.exists("/run/go"):
+    time.sleep(0.1)
+print(*ThreadPoolExecutor(6).map(syncfs, fds[:6]), syncfs(fds[6]), end=" ")
+os.system("mount -i -o remount,ro /cluster")
+print(syncfs(fds[7]), *map(syncfs, fds))')
+read -r -t 60 line <&"$report"
+lose_power true
+on node2 sh -c 'ls /cluster/told /cluster/second >/dev/null; touch /run/go'
+read -r -t 300 line <&"$report"
+must_be "the results" "$line" "-1 -1 -1 -1 -1 -1 -1 -1 0 0 0 0 0 0 0 0"
+on node2 mount -i -o remount,rw /cluster
+
 step "such a mount is the cluster's like any other"
 must_fail "already mounted" on node2 mount -t fuse.cfs cfs /cluster
 on node2 cfs fs destroy second --force
@@ -126,6 +144,9 @@ on node2 mkdir /run/m
 type_after() { on node2 unshare --mount sh -ec "$1"'; ls /run/m >/dev/null; findmnt -no FSTYPE /run/m; umount /run/m'; }	# COMMANDS
 no_loops='mount --bind /dev/null /dev/loop-control'
 must_be "with nosyncfs" "$(type_after "$no_loops; mount -t fuse.cfs -o nosyncfs cfs /run/m")" fuse.cfs
+on node2 mount -t fuse.cfs -o nosyncfs cfs /run/m
+[[ $(on node1 cfs doctor || true) == *"sync makes nothing durable in /run/m on node2"* ]] || fail "cfs doctor does not name the mount"
+on node2 umount /run/m
 must_fail "run modprobe loop, or add the mount option nosyncfs" type_after "$no_loops; mount -t fuse.cfs cfs /run/m"
 must_fail "allow that type, or add the mount option nosyncfs" type_after 'CFS_FAULT=blkdev_mount:fail=13 mount -t fuse.cfs cfs /run/m'
 

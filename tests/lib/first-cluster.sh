@@ -19,7 +19,7 @@ follow() # NUMBER NODE
 	step "step $1 on $2" >&2
 	python3 "$CFS_SRCDIR/tests/lib/examples.py" \
 		<(awk -v n="$1." -v token="$token" '/^## / { inside = $2 == n } { sub(/TOKEN/, token); print inside ? $0 : "" }' "$page") \
-		timeout -k 2 600 "${runner:?}" exec "$2" -- env --default-signal
+		timeout -k 2 $((600 * ${slowdown:-1})) "${runner:?}" exec "$2" -- env --default-signal
 }
 join() # NUMBER NODE
 {

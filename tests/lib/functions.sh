@@ -56,7 +56,8 @@ requires_lab()
 	unshare --net --pid --mount --uts --fork true 2>/dev/null || skip "needs namespaces"
 }
 
-lab() { "$CFS_SRCDIR/tests/lab" "$@"; }
+# tests/machines/run names a program that has virtual machines for nodes.
+lab() { "${CFS_LAB_PROGRAM:-$CFS_SRCDIR/tests/lab}" "$@"; }
 
 # on NODE COMMAND...: runs it there, for $ON_LIMIT (300) seconds at most
 on()
@@ -64,7 +65,7 @@ on()
 	local node=$1
 	shift
 	# Whoever runs the tests may ignore signals, SIGPIPE for one, and a shell cannot take that back.
-	timeout -k 2 "${ON_LIMIT:-300}" "$CFS_SRCDIR/tests/lab" exec "$node" -- env --default-signal "$@"
+	timeout -k 2 "${ON_LIMIT:-300}" "${CFS_LAB_PROGRAM:-$CFS_SRCDIR/tests/lab}" exec "$node" -- env --default-signal "$@"
 }
 
 moves_silently() { must_be "the output of the move" "$(on node3 cfs migrate "$@" 2>&1)" ""; } # PID NODE

@@ -42,12 +42,19 @@ finish_boot() # NODE
 		systemctl start "ifup@$link"; sync' "$1" "$NET.${1#node}"
 }
 
-boot_guest() { "$GUESTS" boot "$1" && finish_boot "$1"; } # NODE
+# It gets the date of the other guests, whose slow clocks lag behind this machine's.
+boot_guest() # NODE
+{
+	local created
+	created=$(<"$DIR/created")
+	"$GUESTS" boot "$1" --clock "@$((created + (EPOCHSECONDS - created) / SLOWDOWN))" && finish_boot "$1"
+}
 
 nodes_create() # NODE...
 {
 	local node cpus=()
 	mkdir "$DIR/guests"
+	echo "$EPOCHSECONDS" >"$DIR/created"
 	# QEMU is slow at five levels of page tables, and at the C library's fastest ways to copy. AVX goes with
 	# AVX2, because Debian 12's libgcrypt takes the one for the other.
 	for node; do cpus+=(--cpu "$node=max,-la57,-avx,-avx2,-vaes,-erms,-svm"); done

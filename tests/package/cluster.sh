@@ -6,7 +6,6 @@
 # shellcheck source=tests/package/functions.sh
 . "$(dirname "$0")/functions.sh"
 requires_packaging
-requires_mount_handover
 requires_program python3
 
 nodes=(node1 node2 node3)
@@ -46,7 +45,9 @@ step "a power-off of all nodes, and a cold boot"
 sums=$(checksums node1)
 for node in "${nodes[@]}"; do on "$node" sh -c "echo unsynced >/cluster/last-$node"; done
 roots poweroff
+! on_machines || must_have_shut_down_well "${nodes[@]}"
 roots boot
+! on_machines || must_have_stopped_units_well "${nodes[@]}"
 for node in "${nodes[@]}"; do
 	on "$node" mountpoint /cluster
 	must_be "the files on $node" "$(checksums "$node")" "$sums"

@@ -21,5 +21,13 @@ page=$PACKAGES/first-cluster.md
 for node in "${nodes[@]}"; do roots install "$node" "$deb" python3 curl >/dev/null; done
 on node1 mount --mkdir -t tmpfs -o mode=755 none /mnt/backup
 print_sendmail | on node1 sh -ec 'cat >/usr/local/sbin/sendmail; chmod +x /usr/local/sbin/sendmail'
-# These nodes can have no further disk, so only tests/system/first-cluster.sh runs step 3.
-follow_page 4
+if on_machines; then
+	for node in "${nodes[@]}"; do
+		on "$node" sh -ec 'mkdir /mnt/disk2; echo "UUID=$(blkid -o value -s UUID /dev/vdb) /mnt/disk2 ext4 nofail 0 2" >>/etc/fstab
+			systemctl daemon-reload; mount /mnt/disk2'
+	done
+	follow_page 3 4
+else
+	# Nodes in namespaces can have no further disk, which step 3 needs.
+	follow_page 4
+fi

@@ -2,13 +2,16 @@
 # shellcheck shell=bash
 #
 # For the tests of packages and installations. Their nodes are those of tests/roots, which see
-# nothing of the checkout, wherever it is.
+# nothing of the checkout, wherever it is. Under tests/machines/run they are its guests, which outlive
+# the test, and $CFS_MACHINES is their release of Debian.
 CFS_PLAIN_PATHS=yes
 # shellcheck source=tests/lib/functions.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib/functions.sh"
 
 export CFS_ROOTS=$CFS_LAB
-PACKAGES=$CFS_BUILDDIR/tests/package/out
+PACKAGES=$CFS_BUILDDIR/tests/package/out${CFS_MACHINES:+/debian-$CFS_MACHINES}
+
+on_machines() { [[ -n ${CFS_MACHINES:-} ]]; }
 
 roots() { "$CFS_SRCDIR/tests/roots" "$@"; }
 
@@ -27,7 +30,7 @@ end_test()
 		done
 		[[ -z ${CFS_KEEP_FAILED:-} ]] || { echo "the nodes stay: CFS_ROOTS=$CFS_ROOTS tests/roots down"; exit "$status"; }
 	fi
-	roots down || status=1
+	on_machines || roots down || status=1
 	exit "$status"
 }
 
@@ -35,7 +38,7 @@ start_roots() # COUNT
 {
 	requires_root
 	trap end_test EXIT
-	roots up "$1"
+	if on_machines; then lab up "$1" --no-start; else roots up "$1"; fi
 }
 
 requires_packaging()
@@ -45,11 +48,28 @@ requires_packaging()
 }
 
 # For the builds that test files and not code. They share a cache, so only the first one compiles.
-compile_cheaply()
+compile_cheaply() # [OPTIMIZATION]
 {
 	requires_program ccache
-	export CC='ccache gcc' CXX='ccache g++' CFLAGS=-O0 CXXFLAGS=-O0
+	export CC='ccache gcc' CXX='ccache g++' CFLAGS=${1:--O0} CXXFLAGS=${1:--O0}
 	export CCACHE_DIR=$CFS_BUILDDIR/tests/package/ccache CCACHE_MAXSIZE=200M
+}
+
+# Runs a command in the checkout, on the nodes' release of Debian. If this machine has another, it runs in a clone, in a root
+# that tests/fresh keeps. The command leaves its results in $PACKAGES.
+on_release_of_nodes() # COMMAND...
+{
+	local variable variables=()
+	if ! on_machines || grep -qx "VERSION_ID=\"$CFS_MACHINES\"" /etc/os-release; then
+		env -C "$CFS_SRCDIR" "$@"
+		return
+	fi
+	for variable in CC CXX CFLAGS CXXFLAGS DEBEMAIL DEBFULLNAME; do
+		[[ ! -v $variable ]] || variables+=("$variable=${!variable}")
+	done
+	mkdir -p "$PACKAGES"
+	"$CFS_SRCDIR/tests/fresh" --release "$CFS_MACHINES" --keep "package-$CFS_MACHINES" --changes --bind "$PACKAGES" \
+		env "${variables[@]}" "$@"
 }
 
 # Prints the file's name. With $CFS_REUSE_PACKAGES, a package that an earlier test has built is taken as it is.
@@ -58,7 +78,7 @@ build_package() # REVISION [OPTION]
 	local dir=$PACKAGES/$1${2:-} out
 	if [[ -z ${CFS_REUSE_PACKAGES:-} ]] || ! compgen -G "$dir/cfs*" >/dev/null; then
 		rm -rf "$dir"
-		out=$("$CFS_SRCDIR/package" --output "$dir" --revision "$@") || fail "./package said: $out"
+		out=$(on_release_of_nodes ./package --output "$dir" --revision "$@") || fail "./package said: $out"
 	fi
 	echo "$dir"/cfs*
 }
@@ -93,7 +113,7 @@ start_loop() # NODE NAME SETUP STEP
 	until [ -e stop ]; do i=\$((i + 1)); $4; sleep 0.2; done
 	: >$2.done
 	END
-	on "$1" systemd-run --quiet --unit "loop-$2" sh -e "/cluster/$2.sh"
+	on "$1" systemd-run --quiet --collect --unit "loop-$2" sh -e "/cluster/$2.sh"
 	eventually 10 "the loop $2 has begun" on "$1" test -s "/cluster/$2"
 	on "$1" systemctl show -P MainPID "loop-$2"
 }
@@ -135,4 +155,26 @@ runs_installed_programs() # NODE
 		[ "/proc/$(pgrep -o -x $name)/exe" -ef "/usr/sbin/$name" ] || exit 1; done'
 }
 
-requires_mount_handover() { printf '%s\n' 6.9 "$(uname -r)" | sort -CV || skip "needs Linux 6.9, to replace a mount's daemon"; }
+# What systemd, the kernel and CFS say of a shutdown that goes wrong. The two checks below need the guests' consoles and disks.
+SHUTDOWN_FAULTS='Failed (unmounting|to unmount|with result)|[Oo]rdering cycle|timed out\.|Could not detach|Unable to finalize|I/O error|blocked for more'
+SHUTDOWN_FAULTS+='|Waiting for process:|may be lost|WARNING: CPU|BUG:'
+
+must_have_shut_down_well() # NODE...: they are off
+{
+	local node console
+	for node; do
+		console=$(roots log "$node")
+		[[ $console == *"reboot: Power down"* ]] || fail "$node has not powered down: $console"
+		must_be "the complaints on the console of $node" "$(grep -aE "$SHUTDOWN_FAULTS" <<<"$console" || true)" ""
+	done
+}
+
+must_have_stopped_units_well() # NODE...: they have booted again
+{
+	local node journal
+	for node; do
+		journal=$(roots log "$node" --boot -1 | sed -n '/System is powering down/,$p')
+		[[ $journal == *"Unmounted cluster.mount"*"Stopped cfsd.service"* ]] || fail "$node has not unmounted before cfsd stopped: $journal"
+		must_be "the complaints in the journal of $node" "$(grep -E "$SHUTDOWN_FAULTS" <<<"$journal" || true)" ""
+	done
+}

@@ -5,7 +5,6 @@
 # shellcheck source=tests/package/functions.sh
 . "$(dirname "$0")/functions.sh"
 requires_packaging
-requires_mount_handover
 
 apt_get() { on node1 env DEBIAN_FRONTEND=noninteractive apt-get -qy "$@" </dev/null; }
 stored_files() { on node1 sh -c 'find /var/lib/cfs -type f -exec sha256sum {} + | sort'; }

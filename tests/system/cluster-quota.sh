@@ -15,6 +15,7 @@ as() { on "$1" setpriv --reuid "$2" --regid "$2" --clear-groups -- "${@:3}"; }	#
 fill() { as "$1" "$2" dd if=/dev/zero of="$3" bs=4k count="$4" status=none; }	# NODE UID FILE BLOCKS
 # sums NODE UID OPTION...: bytes used and their hard limit, as that user is told
 sums() { as "$1" "$2" cfs quota show --cluster --json "${@:3}" | python3 -c 'import json, sys; b = json.load(sys.stdin)[0]["bytes"]; print(b["used"], b["hard"])'; }
+boot_of() { on "$1" cat /proc/sys/kernel/random/boot_id; }
 all_in_sync() { [[ $(says node1 'min(len(f["in_sync"]) for f in s["filesystems"])') == 3 ]]; }
 
 lab up 3
@@ -46,7 +47,15 @@ for node in $(short_or_full "" "node2 node3"); do
 	eventually 30 "all copies are in sync" all_in_sync
 done
 for pid in "${writers[@]}"; do wait "$pid" || fail "a writer saw an error"; done
-cat "$out"/calls.* | python3 "$quota" judge $((2000 * 1024)) 30
+if [[ $(boot_of node1) == "$(boot_of node2)" ]]; then
+	cat "$out"/calls.* | python3 "$quota" judge $((2000 * 1024)) 30
+else
+	# Separate machines have no common clock that could order the calls, so only their sum is judged.
+	must_be "whether blocks and files were refused, and are within the limit" "$(awk '
+		$5 == "done" { used[$3] += $4 }
+		$5 == "refused" { refused[$3] = 1 }
+		END { print refused["blocks"], refused["inodes"], used["blocks"] <= 500, used["inodes"] <= 30 }' "$out"/calls.*)" "1 1 1 1"
+fi
 
 step "it ends exactly at the limit, in a filesystem that is made now, too"
 on node1 sh -c 'cfs fs create c --at /cluster/c --on node3 && mkdir -m 777 /cluster/c/d && rm /cluster/d/* /cluster/a/d/* /cluster/b/d/*'

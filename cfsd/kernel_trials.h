@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Tries out what the kernel can do, for cfs doctor. All functions block, and leave nothing behind.
- */
+/* Tries out what the kernel can do, for cfs doctor. Each trial blocks, and cleans up. */
 #ifndef CFS_CFSD_KERNEL_TRIALS_H
 #define CFS_CFSD_KERNEL_TRIALS_H
 

@@ -37,8 +37,8 @@ struct device_sync {
 	atomic_bool stops_looking;
 	bool may_have_callers; /* the worker's results */
 	struct syncers syncers;
-	uint64_t nr_changes,
-		changed_ms; /* of all trees, and the WRITE that first found that many */
+	uint64_t nr_changes; /* of all trees */
+	uint64_t changed_ms; /* of the WRITE that first found that many */
 	uint64_t nr_signalled; /* settle_losses() at the last WRITE that failed for a loss */
 	void (*ended)(void *mount);
 };
@@ -50,9 +50,8 @@ static void judge_losses(void *arg)
 	uint64_t nr_losses = settle_losses(s->m);
 	bool is_news = settle_has_untold_loss(s->m, who->has_root);
 
+	/* Only one caller gets the error, so root has it for certain only if it is alone. */
 	if (who->has_root || who->has_user)
-		/* Only one caller gets the error, so root has it for certain only if it is alone.
-		 */
 		settle_note_told(s->m, !who->has_user);
 	else
 		is_news &= loss_mark_has_failed(s->mark) && s->nr_signalled != nr_losses;

@@ -97,7 +97,7 @@ ssize_t write(int fd, const void *buf, size_t len)
 {
 	const struct fuse_out_header *out = buf;
 
-	if (len == sizeof(*out) && is_old_kernel(fd) && out->error == NOTIFY_RESEND) {
+	if (len == sizeof(*out) && out->error == NOTIFY_RESEND && is_old_kernel(fd)) {
 		errno = EINVAL;
 		return -1;
 	}

@@ -254,7 +254,7 @@ mounts_run_installed_program() # NODE COUNT
 		grep -c 'mount.fuse.cfs$') == "$2" ]]
 }
 
-switch_node() # NODE old|new
+switch_node() # NODE old|new [NUMBER OF MOUNTS THAT KEEP THEIR DAEMON]
 {
 	local mounts
 	step "$1 gets the $2 version"
@@ -264,7 +264,7 @@ switch_node() # NODE old|new
 	eventually 30 "cfsd on $1 has stopped" has_stopped "$1"
 	lab start "$1" --no-mount
 	on "$1" pkill -HUP -x mount.fuse.cfs
-	eventually 30 "the mounts of $1 run the $2 version" mounts_run_installed_program "$1" "$mounts"
+	eventually 30 "the mounts of $1 run the $2 version" mounts_run_installed_program "$1" $((mounts - ${3:-0}))
 	eventually 60 "all replicas are in sync" is_healthy "$1"
 	all_go_on
 	locks_are_held "$1" || fail "$1 does not see all locks"
@@ -368,7 +368,11 @@ move moved-by-new node1
 on node2 sh -c 'mkdir /run/second-mount && mount -t fuse.cfs -o log=/var/log/second.log cfs /run/second-mount'
 start_journal new-mount node2 "$journal" /run/second-mount/new-mount
 
-switch_node node2 old
+# The old version would not serve that mount's loop device, so the new daemon stays.
+daemon=$(on node2 pgrep -nx mount.fuse.cfs)
+switch_node node2 old 1
+eventually 30 "the mount's log says why" on node2 grep -q 'SIGHUP is ignored' /var/log/second.log
+on node2 sh -ec "kill -0 $daemon; sync -f /run/second-mount" || fail "the mount of the new version has lost its daemon"
 switch_node node3 old
 switch_node node1 old
 

@@ -64,6 +64,8 @@ roots poweroff node2
 roots poweroff node1
 must_have_shut_down_well "${nodes[@]}"
 boot_all
-must_have_stopped_units_well "${nodes[@]}"
+must_have_stopped_units_well node2 node3
+# Without a quorum, node1 cannot learn whether its last write is durable, and may say so.
+SHUTDOWN_FAULTS=${SHUTDOWN_FAULTS/|may be lost/} must_have_stopped_units_well node1
 must_be "the last writes" "$(on node2 sh -c 'cat /cluster/last-*' | xargs)" "unsynced unsynced unsynced"
 wait_until_whole

@@ -23,8 +23,8 @@ on node1 mount --mkdir -t tmpfs -o mode=755 none /mnt/backup
 print_sendmail | on node1 sh -ec 'cat >/usr/local/sbin/sendmail; chmod +x /usr/local/sbin/sendmail'
 if on_machines; then
 	for node in "${nodes[@]}"; do
-		on "$node" sh -ec 'mkdir /mnt/disk2; echo "UUID=$(blkid -o value -s UUID /dev/vdb) /mnt/disk2 ext4 nofail 0 2" >>/etc/fstab
-			systemctl daemon-reload; mount /mnt/disk2'
+		on "$node" sh -ec 'mkdir /mnt/disk2; echo "UUID=$(blkid -o value -s UUID /dev/vdb) /mnt/disk2 ext4 $0 0 2" >>/etc/fstab
+			systemctl daemon-reload; mount /mnt/disk2' "$(grep -o 'nofail[^`]*' "$page")"
 	done
 	follow_page 3 4
 else

@@ -9,6 +9,7 @@ requires_lab
 requires_program python3
 trap lab_cleanup EXIT
 kills=${CFS_KILLS:-$(short_or_full 3 15)}
+preload=$(realpath -e "${CFS_BUILDDIR:-$CFS_SRCDIR/build}/tests/lib/fuse_preload.so")
 out=$(mktemp)
 
 lab up 3
@@ -51,7 +52,7 @@ worked replaced
 
 step "killed $kills times, as on a kernel before 6.9"
 on node2 umount /cluster
-on node2 env LD_PRELOAD="$(realpath "${CFS_BUILDDIR:-$CFS_SRCDIR/build}/tests/lib/fuse_preload.so")" CFS_PRELOAD=no-resend \
+on node2 env LD_PRELOAD="$preload" CFS_PRELOAD=no-resend \
 	ASAN_OPTIONS="${ASAN_OPTIONS:-}:verify_asan_link_order=0" mount.fuse.cfs cfs /cluster
 kill_often without-resend
 end_if_short "$out"

@@ -28,7 +28,7 @@
 #include "fuse/request/foreign.h"
 #include "fuse/request/kernel_wait.h"
 #include "fuse/mount.h"
-#include "fuse/ops/device_sync.h"
+#include "fuse/device_sync.h"
 #include "fuse/ops/fstree.h"
 #include "fuse/held.h"
 #include "fuse/restart/kept.h"

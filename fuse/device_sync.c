@@ -10,7 +10,7 @@
  * root. So the WRITE fails as well for a caller who can be seen and has not been told. The kernel
  * gives that error to the next syncfs(2), which makes it the substitute for a mark that has failed.
  */
-#include "fuse/ops/device_sync.h"
+#include "fuse/device_sync.h"
 
 #include <errno.h>
 #include <stdlib.h>

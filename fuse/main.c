@@ -21,6 +21,7 @@
 #include "cluster/local/dead_mounts.h"
 #include "cluster/config/junction.h"
 #include "cluster/identity/state_dir.h"
+#include "common/cleanup.h"
 #include "common/process/daemon.h"
 #include "common/escape.h"
 #include "common/log.h"
@@ -108,6 +109,41 @@ static const char *find_dir(struct program *p, char *text, size_t len)
 static bool hides_source(const struct options *o)
 {
 	return !o->no_syncfs && !blkdev_can_show(o->source);
+}
+
+/* `mount -a` looks for the source in the mount table, so it asks each time for a mount that does not show its source. */
+static bool is_asked_again(const struct options *o)
+{
+	return hides_source(o) && !*o->snapshot && attach_is_mounted(o->dir);
+}
+
+static struct devnum numbers_of(const struct program *p, const char *dir)
+{
+	return devnum_of(&(struct devnum_key){ p->identity.cluster_id, p->alone, p->options.inode32, dir });
+}
+
+/* The device number tells which filesystem a mount shows. A message, or NULL. */
+static const char *check_same_mount(const struct program *p, char *text, size_t len)
+{
+	const char *dir = p->options.dir;
+	_cleanup_mounts_ struct mounts mounts = { 0 };
+	const struct mounts_entry *m = mounts_read(&mounts, 0) < 0 ? NULL : mounts_at(&mounts, dir);
+
+	if (m && !strcmp(m->source, DEFAULT_SOURCE) && m->dev == numbers_of(p, dir).loop)
+		return NULL;
+	snprintf(text, len, "%s: the cluster is already mounted there", dir);
+	return text;
+}
+
+/* A message, or NULL. */
+static const char *check_fuse(char *text, size_t len)
+{
+	_cleanup_close_ int fd = open("/dev/fuse", O_RDWR | O_CLOEXEC);
+
+	if (fd >= 0)
+		return NULL;
+	snprintf(text, len, "/dev/fuse: %s: run modprobe fuse, or give this container that device", strerror(errno));
+	return text;
 }
 
 /* The source selects nothing, but in the form of NFS it looks as if it did. A message, or NULL. */
@@ -417,7 +453,7 @@ static int make_memory(struct program *p, struct kept **ret_kept)
 static const char *make_mounts(struct program *p, struct kept *kept, char text[STARTUP_CAUSE_MAX])
 {
 	const char *cause = make_device(p, kept, text);
-	int r = cause ? 0 : attach(p, kept_head(kept));
+	int r = cause || p->options.fake ? 0 : attach(p, kept_head(kept));
 
 	device_release(&p->device);
 	if (r == 0)
@@ -433,7 +469,6 @@ static const char *make_mounts(struct program *p, struct kept *kept, char text[S
 /* Returns the exit status. */
 static int start(struct program *p, int argc, char **argv)
 {
-	const struct devnum_key key = { p->identity.cluster_id, p->alone, p->options.inode32, p->dir };
 	char text[STARTUP_CAUSE_MAX];
 	struct kept *kept = NULL;
 	const char *cause;
@@ -441,19 +476,31 @@ static int start(struct program *p, int argc, char **argv)
 
 	/* From here on an interrupted command would leave a mount without a daemon. */
 	held_signals(SIG_BLOCK);
-	p->numbers = devnum_of(&key);
+	p->numbers = numbers_of(p, p->dir);
 	p->held = held_none();
 	p->device.fd = -1;
 	r = make_memory(p, &kept);
 	cause = r < 0 ? strerror(-r) : make_mounts(p, kept, text);
-	if (cause) {
+	if (cause)
 		print_error("mount.fuse.cfs: cannot mount on %s: %s\n", p->dir, cause);
+	if (cause || p->options.fake) {
 		held_close(&p->held);
 		blkdev_remove_unused();
+		r = cause ? EXIT_MOUNT : 0;
+	} else {
+		r = start_holder(p, kept_head(kept)->proc_dir, argc, argv);
 	}
-	r = cause ? EXIT_MOUNT : start_holder(p, kept_head(kept)->proc_dir, argc, argv);
 	kept_free(kept);
 	return r;
+}
+
+/* What the command finds out before it mounts. A message, or NULL. */
+static const char *prepare(struct program *p, bool is_again, char *text, size_t len)
+{
+	if (is_again)
+		return load_identity(p, text, len) ?: find_fs(p, text, len) ?: check_same_mount(p, text, len);
+	return find_dir(p, text, len) ?: load_identity(p, text, len) ?: check_source(p, text, len) ?: find_fs(p, text, len) ?:
+	       check_fuse(text, len) ?: check_rdma(p, text, len) ?: find_cluster(p, text, len);
 }
 
 int main(int argc, char **argv)
@@ -461,6 +508,7 @@ int main(int argc, char **argv)
 	struct program *p = calloc(1, sizeof(*p));
 	const char *held = getenv(HELD_ENV);
 	char text[PATH_MAX + 256];
+	bool is_again;
 	int r;
 
 	escape_stderr();
@@ -479,17 +527,13 @@ int main(int argc, char **argv)
 		dead_mounts_abort();
 	if (p->options.remount)
 		return remount(&p->options) < 0 ? EXIT_MOUNT : 0;
-	/* `mount -a` looks for the source in the mount table, so it asks for such a mount each time. */
-	if (!held && hides_source(&p->options) && attach_is_mounted(p->options.dir))
-		return 0;
-	if ((!held && find_dir(p, text, sizeof(text))) || load_identity(p, text, sizeof(text)) ||
-	    (!held && (check_source(p, text, sizeof(text)) || find_fs(p, text, sizeof(text)) || check_rdma(p, text, sizeof(text)) ||
-		       find_cluster(p, text, sizeof(text))))) {
+	is_again = !held && is_asked_again(&p->options);
+	if (held ? load_identity(p, text, sizeof(text)) : prepare(p, is_again, text, sizeof(text))) {
 		if (!held || !startup_report(text))
 			print_error("mount.fuse.cfs: %s\n", text);
 		return EXIT_MOUNT;
 	}
-	if (p->options.fake)
+	if (is_again)
 		return 0;
 	if (*p->options.snapshot)
 		p->options.source = MOUNTS_SNAPSHOT_SOURCE;

@@ -148,6 +148,9 @@ on node2 mount -t fuse.cfs -o nosyncfs cfs /run/m
 [[ $(on node1 cfs doctor || true) == *"sync makes nothing durable in /run/m on node2"* ]] || fail "cfs doctor does not name the mount"
 on node2 umount /run/m
 must_fail "run modprobe loop, or add the mount option nosyncfs" type_after "$no_loops; mount -t fuse.cfs cfs /run/m"
+must_fail "run modprobe loop" type_after "$no_loops; mount.fuse.cfs -f cfs /run/m; exit 0"
+on node2 sh -ec 'mount.fuse.cfs -f cfs /run/m; ! mountpoint -q /run/m' || fail "mount -f fails, or mounts"
+must_fail "/dev/fuse: Permission denied: run modprobe fuse" type_after 'mount --bind -o nodev /dev/fuse /dev/fuse; mount -t fuse.cfs cfs /run/m'
 must_fail "allow that type, or add the mount option nosyncfs" type_after 'CFS_FAULT=blkdev_mount:fail=13 mount -t fuse.cfs cfs /run/m'
 
 step "a source that is no plain word gets a device too"
@@ -155,6 +158,13 @@ for source in /some/where node1:/; do
 	must_be "the type with $source" \
 		"$(type_after "echo '$source /run/m fuse.cfs defaults' >/run/fstab; mount -aT /run/fstab; mount -aT /run/fstab")" fuseblk.cfs
 done
+on node1 cfs fs create other --at /cluster/other-fs >/dev/null
+eventually 10 "node2 knows the new filesystem" on node2 mount -t fuse.cfs -o fs=other /some/where /run/m
+for options in rw fs=other,inode32 fs=other,snapshot=one; do
+	must_fail "already mounted there" on node2 mount -t fuse.cfs -o $options /some/where /run/m
+done
+on node2 mount -t fuse.cfs -o fs=other /some/where /run/m
+on node2 umount /run/m
 
 step "an unmounting leaves the kernel no failed write to log"
 on node2 sh -ec 'mount -t fuse.cfs cfs /run/m; echo new >/run/m/before-umount'

@@ -126,11 +126,6 @@ static void set_gone(struct channel *ch)
 	ch->conf.gone(ch->conf.user);
 }
 
-static bool needs_answer(const struct fuse_in_header *in)
-{
-	return in->opcode != FUSE_FORGET && in->opcode != FUSE_BATCH_FORGET && in->opcode != FUSE_INTERRUPT;
-}
-
 static bool may_be_background(uint32_t opcode)
 {
 	return opcode == FUSE_READ || opcode == FUSE_WRITE || opcode == FUSE_RELEASE || opcode == FUSE_RELEASEDIR;
@@ -139,7 +134,7 @@ static bool may_be_background(uint32_t opcode)
 /* Those come before all others, but for what nobody waits for. */
 static bool is_late(const struct fuse_in_header *in, uint64_t unique)
 {
-	return (unique & CHANNEL_AGAIN) || !needs_answer(in);
+	return (unique & CHANNEL_AGAIN) || !pending_needs_answer(in);
 }
 
 void channel_watch(struct channel *ch, channel_watcher watcher, void *ctx)
@@ -216,7 +211,7 @@ static int receive(struct channel *ch, uint64_t *ret_unique)
 	bool is_again = false;
 	ssize_t n;
 
-	if (!ch->buf.mem && !(ch->buf.mem = new_buffer(request_max(ch))))
+	if (!ch->buf.mem && !(ch->buf.mem = ch->pending ? malloc(request_max(ch)) : new_buffer(request_max(ch))))
 		return -ENOMEM;
 	/* ENOENT: the request was interrupted while it was being read. */
 	do
@@ -259,7 +254,7 @@ static int take_one(struct channel *ch)
 		tell_watcher(ch, in);
 	ch->processing = unique;
 	ch->opcode = in->opcode;
-	ch->waiter = needs_answer(in) && !may_be_background(in->opcode) ? in->pid : 0;
+	ch->waiter = pending_needs_answer(in) && !may_be_background(in->opcode) ? in->pid : 0;
 	fuse_session_process_buf(ch->se, &ch->buf);
 	ch->owes_answer = ch->conf.is_unanswered && ch->conf.is_unanswered(ch->conf.user, ch->processing);
 	ch->processing = 0;

@@ -58,7 +58,7 @@ static bool is_awaited(const struct pending *p, uint64_t unique, int error)
 	return write(p->device, &out, sizeof(out)) >= 0 || errno != ENOENT;
 }
 
-static bool has_answer(const struct fuse_in_header *in)
+bool pending_needs_answer(const struct fuse_in_header *in)
 {
 	return in->unique && in->opcode != FUSE_FORGET && in->opcode != FUSE_BATCH_FORGET &&
 	       in->opcode != FUSE_INTERRUPT;
@@ -175,7 +175,7 @@ ssize_t pending_read(struct pending *p, void *buf, bool *ret_is_again)
 	if (p->has_latest && is_awaited(p, slot_at(p, 0)->unique, 0) && (n = copy_latest(p)) < 0)
 		return n;
 	n = read(p->device, p->slots, p->request_max);
-	p->has_latest = n > 0 && has_answer(slot_at(p, 0));
+	p->has_latest = n > 0 && pending_needs_answer(slot_at(p, 0));
 	if (n < 0)
 		return -errno;
 	memcpy(buf, p->slots, (size_t)n);
@@ -194,7 +194,8 @@ static int by_unique(const void *a, const void *b)
 /* An interrupt that an earlier daemon has read is lost with it, so the kernel is to repeat that. */
 static bool is_left(const struct pending *p, size_t slot)
 {
-	return has_answer(slot_at(p, slot)) && is_awaited(p, slot_at(p, slot)->unique, -EAGAIN);
+	return pending_needs_answer(slot_at(p, slot)) &&
+	       is_awaited(p, slot_at(p, slot)->unique, -EAGAIN);
 }
 
 static int find_left(struct pending *p)

@@ -11,7 +11,11 @@
 #include <stddef.h>
 #include <sys/types.h>
 
+struct fuse_in_header;
 struct pending;
+
+/* Does the kernel wait for an answer to such a request? */
+bool pending_needs_answer(const struct fuse_in_header *in);
 
 /*
  * MEMORY is a memfd, empty for the first daemon, and DEVICE is /dev/fuse; both are borrowed. No

@@ -89,6 +89,12 @@ int worker_back(struct worker *w, worker_fn fn, void *arg)
 	return mailbox_post(w->back, fn, arg);
 }
 
+void worker_back_surely(struct worker *w, worker_fn fn, void *arg)
+{
+	while (worker_back(w, fn, arg) < 0)
+		uv_sleep(1);
+}
+
 int worker_start_plain(void *(*run)(void *arg), void *arg, pthread_t *ret_thread)
 {
 	sigset_t all, old;

@@ -22,6 +22,8 @@ void worker_free(struct worker *w);
 /* Queues fn(arg) for the worker's thread; worker_back() queues it, from there, for the loop's. 0 or -ENOMEM. */
 int worker_do(struct worker *w, worker_fn fn, void *arg);
 int worker_back(struct worker *w, worker_fn fn, void *arg);
+/* As worker_back(), but waits until there is memory. */
+void worker_back_surely(struct worker *w, worker_fn fn, void *arg);
 
 /* Starts a thread without a loop, which gets no signals: those are for the thread that has one. 0 or -errno. */
 int worker_start_plain(void *(*run)(void *arg), void *arg, pthread_t *ret_thread);

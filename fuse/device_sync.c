@@ -65,8 +65,7 @@ static void find_callers(void *arg)
 	struct device_sync *s = arg;
 
 	s->syncers = syncers_find(s->number);
-	while (worker_back(s->worker, judge_losses, s) < 0)
-		sleep(1);
+	worker_back_surely(s->worker, judge_losses, s);
 }
 
 static void on_marked(void *ctx)
@@ -105,8 +104,7 @@ static void look_for_callers(void *arg)
 	struct device_sync *s = arg;
 
 	s->may_have_callers = syncers_may_exist(&s->stops_looking);
-	while (worker_back(s->worker, sync_for_callers, s) < 0)
-		sleep(1);
+	worker_back_surely(s->worker, sync_for_callers, s);
 }
 
 static bool is_quiet(struct device_sync *s)

@@ -5,12 +5,12 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/file.h>
-#include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/detached_mount.h"
 #include "common/dir.h"
 #include "common/file.h"
 #include "common/mounts.h"
@@ -98,11 +98,9 @@ static bool hangs(int dir, const char *name)
 /* Not every system mounts fusectl, and a container may be unable to. */
 static int open_fusectl(void)
 {
-	_cleanup_close_ int fs = fsopen("fusectl", FSOPEN_CLOEXEC);
+	int top = detached_mount("fusectl", "", 0);
 
-	if (fs < 0 || fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0)
-		return open("/sys/fs/fuse/connections", O_PATH | O_CLOEXEC);
-	return fsmount(fs, FSMOUNT_CLOEXEC, 0);
+	return top < 0 ? open("/sys/fs/fuse/connections", O_PATH | O_CLOEXEC) : top;
 }
 
 static bool abort_connection(const char *name)

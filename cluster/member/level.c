@@ -81,8 +81,7 @@ static void search_processes(void *arg)
 	struct search *s = arg;
 
 	s->status = old_programs_find(s->cl->id.id, s->wanted, &s->found);
-	while (worker_back(s->cl->worker, finish_search, s) < 0)
-		;
+	worker_back_surely(s->cl->worker, finish_search, s);
 }
 
 static void serve_version_get(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)

@@ -76,6 +76,5 @@ void cluster_unref(struct cluster *cl)
 
 void cluster_bring_back(struct cluster *cl, void (*done)(void *arg), void *arg)
 {
-	while (worker_back(cl->worker, done, arg) < 0)
-		;
+	worker_back_surely(cl->worker, done, arg);
 }

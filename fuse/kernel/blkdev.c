@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/detached_mount.h"
 #include "common/dir.h"
 #include "common/fault.h"
 #include "common/proc.h"
@@ -46,8 +47,7 @@ static unsigned minors_per_device(void)
 /* The /dev of a container does not show new devices, so this makes a node in a tmpfs that is mounted nowhere. */
 static int open_own_node(int number)
 {
-	_cleanup_close_ int fs = fsopen("tmpfs", FSOPEN_CLOEXEC);
-	_cleanup_close_ int dir = fs < 0 || fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0 ? -1 : fsmount(fs, FSMOUNT_CLOEXEC, 0);
+	_cleanup_close_ int dir = detached_mount("tmpfs", "", 0);
 
 	if (dir < 0 || mknodat(dir, "loop", S_IFBLK | 0600, makedev(LOOP_MAJOR, (unsigned)number * minors_per_device())) < 0)
 		return -ENOENT;

@@ -12,16 +12,14 @@
 
 #include <errno.h>
 #include <stdatomic.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mount.h>
 #include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/array.h"
-#include "common/cleanup.h"
+#include "common/detached_mount.h"
 #include "common/log.h"
 #include "common/worker.h"
 
@@ -57,21 +55,7 @@ static off_t offset_of(uint32_t page)
 
 int syncdev_mount_backing(int fuse_fd)
 {
-	_cleanup_close_ int fs = fsopen("fuse", FSOPEN_CLOEXEC);
-	char fd[16];
-	int mount;
-
-	snprintf(fd, sizeof(fd), "%d", fuse_fd);
-	if (fs < 0 || fsconfig(fs, FSCONFIG_SET_STRING, "fd", fd, 0) < 0 ||
-	    fsconfig(fs, FSCONFIG_SET_STRING, "rootmode", "100000", 0) < 0 ||
-	    fsconfig(fs, FSCONFIG_SET_STRING, "user_id", "0", 0) < 0 ||
-	    fsconfig(fs, FSCONFIG_SET_STRING, "group_id", "0", 0) < 0 ||
-	    fsconfig(fs, FSCONFIG_SET_FLAG, "allow_other", NULL, 0) < 0 ||
-	    fsconfig(fs, FSCONFIG_SET_FLAG, "default_permissions", NULL, 0) < 0 ||
-	    fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0)
-		return -errno;
-	mount = fsmount(fs, FSMOUNT_CLOEXEC, 0);
-	return mount < 0 ? -errno : mount;
+	return detached_mount_fuse(fuse_fd, "rootmode=100000,allow_other,default_permissions", 0);
 }
 
 static int make_dirty(int device, uint32_t page)
@@ -142,8 +126,7 @@ static void dirty_next(void *arg)
 		has_warned = true;
 		sleep(1);
 	}
-	while (worker_back(dev->worker, on_dirtied, dev) < 0)
-		sleep(1);
+	worker_back_surely(dev->worker, on_dirtied, dev);
 }
 
 static void on_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off,
@@ -212,8 +195,7 @@ static void flush(void *arg)
 	struct syncdev *dev = arg;
 
 	fsync(dev->conf.device);
-	while (worker_back(dev->worker, on_flushed, dev) < 0)
-		sleep(1);
+	worker_back_surely(dev->worker, on_flushed, dev);
 }
 
 void syncdev_end(struct syncdev *dev, bool is_unmounted, void (*done)(void *ctx))

@@ -14,6 +14,7 @@
 #include <utlist.h>
 
 #include "common/cleanup.h"
+#include "common/detached_mount.h"
 #include "common/file.h"
 #include "common/proc.h"
 #include "migrate/dump/image_edit.h"
@@ -87,14 +88,7 @@ int file_copy_find(const struct target *t, const char *key)
 
 static int mount_new(void)
 {
-	_cleanup_close_ int fs = fsopen("tmpfs", FSOPEN_CLOEXEC);
-	int fd;
-
-	if (fs < 0 || fsconfig(fs, FSCONFIG_SET_STRING, "mode", "700", 0) ||
-	    fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0))
-		return -errno;
-	fd = fsmount(fs, FSMOUNT_CLOEXEC, MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV);
-	return fd < 0 ? -errno : fd;
+	return detached_mount("tmpfs", "mode=700", MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV);
 }
 
 /* The file has PATH for a moment, so that /proc shows it as "PATH (deleted)". */

@@ -13,6 +13,7 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/detached_mount.h"
 #include "common/file.h"
 #include "common/file_tree.h"
 #include "common/proc.h"
@@ -30,18 +31,9 @@ static const char *const refused[] = { "environ", "io", "maps", "smaps" };
 
 int proc_copies_new(void)
 {
-	_cleanup_close_ int fs = fsopen("tmpfs", FSOPEN_CLOEXEC);
-	int top;
-
 	/* Without a size, df(1) does not list it. */
-	if (fs < 0 || fsconfig(fs, FSCONFIG_SET_STRING, "source", "cfs-pids", 0) ||
-	    fsconfig(fs, FSCONFIG_SET_STRING, "mode", "700", 0) ||
-	    fsconfig(fs, FSCONFIG_SET_STRING, "size", "0", 0) ||
-	    fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0))
-		return -errno;
-	top = fsmount(fs, FSMOUNT_CLOEXEC,
-		      MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV | MOUNT_ATTR_NOEXEC);
-	return top < 0 ? -errno : top;
+	return detached_mount("tmpfs", "source=cfs-pids,mode=700,size=0",
+			      MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV | MOUNT_ATTR_NOEXEC);
 }
 
 static const char *name_of(char buf[PROC_PATH_SIZE], uint32_t pid)

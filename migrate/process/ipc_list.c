@@ -13,6 +13,7 @@
 
 #include "common/array.h"
 #include "common/cleanup.h"
+#include "common/detached_mount.h"
 #include "common/proc.h"
 #include "migrate/process/ipc.h"
 
@@ -103,14 +104,13 @@ static int list_segments(const struct listing *l)
 /* Only a mount shows the names, and the node need not have one. */
 static int find_posix_queue(struct ipc_objects *o)
 {
-	_cleanup_close_ int fs = fsopen("mqueue", FSOPEN_CLOEXEC), mnt = -1;
+	_cleanup_close_ int mnt = detached_mount("mqueue", "", 0);
 	_cleanup_dir_ DIR *d = NULL;
 
-	if (fs < 0)
-		return errno == ENODEV ? 0 : -errno;
-	if (fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) ||
-	    (mnt = fsmount(fs, FSMOUNT_CLOEXEC, 0)) < 0 ||
-	    !(d = dir_from_fd(openat(mnt, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC))))
+	if (mnt < 0)
+		return mnt == -ENODEV ? 0 : mnt;
+	d = dir_from_fd(openat(mnt, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+	if (!d)
 		return -errno;
 	DIR_FOREACH(d, e)
 		if (e->d_type == DT_REG && !o->posix_queue[0])

@@ -69,8 +69,7 @@ static void look(void *arg)
 
 	f->look(f);
 	/* An unanswered request would hang its caller, so wait for memory. */
-	while (worker_back(f->show->fs->link_worker, looked, f) < 0)
-		;
+	worker_back_surely(f->show->fs->link_worker, looked, f);
 }
 
 static void look_then(struct follow *f, step_fn look_fn, step_fn then)

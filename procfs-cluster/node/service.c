@@ -74,8 +74,7 @@ static void run(void *arg)
 
 	t->run(t);
 	/* Without memory for the way back: try until there is some, for an unanswered request hangs its caller. */
-	while (worker_back(t->service->worker, finish, t) < 0)
-		;
+	worker_back_surely(t->service->worker, finish, t);
 }
 
 static void task_start(struct proc_service *s, struct rpc_req *rq, const void *msg, task_fn run_fn, task_fn finish_fn)

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/detached_mount.h"
 #include "common/log.h"
 #include "migrate/guest/context.h"
 #include "migrate/guest/guest.h"
@@ -72,19 +73,15 @@ static int spawn(const struct guest *g, const char *verb, int fuse, guest_given 
 
 static int mount_fuse(const struct guest *g, const char *verb, const char *source, unsigned attrs, bool checks_modes)
 {
-	_cleanup_close_ int fuse = open("/dev/fuse", O_RDWR | O_NONBLOCK | O_CLOEXEC), fs = fuse < 0 ? -1 : fsopen("fuse", FSOPEN_CLOEXEC), view = -1;
-	char num[16];
-	const char *const options[][2] = { { "source", source }, { "fd", num }, { "rootmode", "40000" }, { "user_id", "0" }, { "group_id", "0" } };
-	int r = fs < 0 ? -1 : fsconfig(fs, FSCONFIG_SET_FLAG, "allow_other", NULL, 0);
+	_cleanup_close_ int fuse = open("/dev/fuse", O_RDWR | O_NONBLOCK | O_CLOEXEC), view = -1;
+	char options[128];
+	int r;
 
-	snprintf(num, sizeof(num), "%d", fuse);
-	for (size_t i = 0; i < sizeof(options) / sizeof(options[0]) && !r; i++)
-		r = fsconfig(fs, FSCONFIG_SET_STRING, options[i][0], options[i][1], 0);
-	if (!r && checks_modes)
-		r = fsconfig(fs, FSCONFIG_SET_FLAG, "default_permissions", NULL, 0);
-	if (!r && !fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0))
-		view = fsmount(fs, FSMOUNT_CLOEXEC, attrs | MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV);
-	r = view < 0 ? -errno : spawn(g, verb, fuse, NULL, NULL);
+	if (fuse < 0)
+		return -errno;
+	snprintf(options, sizeof(options), "source=%s,rootmode=40000,allow_other%s", source, checks_modes ? ",default_permissions" : "");
+	view = detached_mount_fuse(fuse, options, attrs | MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV);
+	r = view < 0 ? view : spawn(g, verb, fuse, NULL, NULL);
 	return r ? r : TAKE_FD(view);
 }
 

@@ -52,8 +52,7 @@ static void reply(void *arg)
 
 static void hand_back(struct visitor *v, worker_fn fn)
 {
-	while (worker_back(v->worker, fn, v))
-		usleep(1000);
+	worker_back_surely(v->worker, fn, v);
 }
 
 /* [worker] */

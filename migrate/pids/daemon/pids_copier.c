@@ -111,8 +111,7 @@ static void work(void *arg)
 	struct task *t = arg;
 
 	t->error = t->user.uid ? rights_use(&t->user, pack_all_as_user, t) : pack_all(t);
-	while (worker_back(t->copier->worker, packed, t))
-		usleep(1000);
+	worker_back_surely(t->copier->worker, packed, t);
 }
 
 static int start(struct pids_copier *c, struct task *t, int dir)

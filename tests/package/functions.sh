@@ -69,7 +69,8 @@ on_release_of_nodes() # COMMAND...
 	done
 	mkdir -p "$PACKAGES"
 	"$CFS_SRCDIR/tests/fresh" --release "$CFS_MACHINES" --keep "package-$CFS_MACHINES" --changes --bind "$PACKAGES" \
-		env "${variables[@]}" "$@"
+		sh -ec 'command -v ccache >/dev/null || { apt-get update; apt-get install -y --no-install-recommends ccache; } >&2
+			exec env "$@"' sh "${variables[@]}" "$@"
 }
 
 # Prints the file's name. With $CFS_REUSE_PACKAGES, a package that an earlier test has built is taken as it is.

@@ -297,7 +297,7 @@ const char *disk_admin_remove(struct disks *ds, bool gives_up, char dir[PATH_MAX
 	for (uint32_t i = 0; i < DISKS_MAX; i++)
 		has_other |= i != disk && *ds->table.disks[i].dir && !ds->table.disks[i].is_retired;
 	if (!has_other)
-		return "it is the node's last disk: add another one first, or run cfs drain";
+		return "it is the node's last disk: add another one first, or run cfs node drain";
 	entry = ds->table.disks[disk];
 	entry.is_retired = true;
 	entry.is_given_up |= gives_up;

@@ -94,7 +94,7 @@ static void finish(void *ctx, int status)
 	if (status == -EHOSTDOWN && v->donations.awaited != d->absent)
 		log_error("fs",
 			  "%s: this replica has lost metadata that the replica on %s may have, so "
-			  "it is not served. Start that node, or run 'cfs fs give-up %s'",
+			  "it is not served. Start that node, or run 'cfs node remove --give-up %s'",
 			  v->name, file_service_node(v->svc, d->absent),
 			  file_service_node(v->svc, d->absent));
 	v->donations.awaited = d->absent;

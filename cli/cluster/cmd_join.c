@@ -114,12 +114,12 @@ static void explain(int r, const struct new_node *a, const char *where, const st
 		break;
 	case -ENOTUNIQ:
 		print_error("cfs %s: the cluster has a node %s already, in this or another letter case: choose another --name, "
-			    "or take the old node out with cfs remove\n", a->verb, id->name);
+			    "or take the old node out with cfs node remove\n", a->verb, id->name);
 		break;
 	case -EADDRINUSE:
 		print_error("cfs %s: %s port %u is the address of another node of the cluster, or of a service or job: "
 			    "choose another --address or, if that node is gone, remove it with cfs "
-			    "remove\n", a->verb,
+			    "node remove\n", a->verb,
 			id->host, id->port);
 		break;
 	case -EADDRNOTAVAIL:
@@ -174,7 +174,7 @@ int new_node_become_witness(const char *verb)
 		usleep(WITNESS_PAUSE_US);
 	}
 	if (r < 0)
-		print_error("cfs %s: %s has joined, but is not a witness yet (%s): run cfs fs witness %s before you start cfsd\n", verb, n.id.name,
+		print_error("cfs %s: %s has joined, but is not a witness yet (%s): run cfs node set %s use=witness before you start cfsd\n", verb, n.id.name,
 			wire_error_text(r), n.id.name);
 	return r < 0;
 }

@@ -26,7 +26,7 @@
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
 	return key == ARGP_KEY_ARG ? (usage_error(state, "unexpected argument %s: cfs leave acts "
-		"on this machine; for another node use cfs remove", arg), 0) : ARGP_ERR_UNKNOWN;
+		"on this machine; for another node use cfs node remove", arg), 0) : ARGP_ERR_UNKNOWN;
 }
 
 /* cfsd holds the lock as long as it lives; held by us, it does not start. Ends with the program. */
@@ -67,7 +67,7 @@ static bool lazy_moves_are_through(void)
 		return true;
 	globfree(&loans);
 	fprintf(stderr, "cfs leave: a process that left by a lazy move still needs memory from this node: "
-			"start cfsd at once, and let cfs drain wait for it\n");
+			"start cfsd at once, and let cfs node drain wait for it\n");
 	return false;
 }
 

@@ -99,7 +99,7 @@ static void explain(const struct cli_node *n, uint32_t uses, int err)
 			    "nodes are not reused. Lower --uses, or create a larger cluster with cfs init --max-nodes\n",
 			    n->id.cluster_name, config_nr_free_node_ids(n->config), uses, config_max_node_id(n->config));
 	else if (err == -EMLINK)
-		print_error("cfs token: %d tokens for several machines are valid, which is the limit: see cfs token --list, "
+		print_error("cfs token: %d tokens for several machines are valid, which is the limit: see cfs token list, "
 			    "and revoke one\n", CONFIG_MULTI_TOKENS_MAX);
 	else
 		cli_explain("token", n, err);

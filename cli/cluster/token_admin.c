@@ -77,7 +77,7 @@ static int find_hash(const struct config *c, const char *which, uint8_t ret_sha2
 		}
 	}
 	if (strcmp(which, "-") != 0 && strlen(which) <= TOKEN_SECRET_LEN) {
-		print_error("cfs token: no token has the id '%s': see cfs token --list\n", which);
+		print_error("cfs token: no token has the id '%s': see cfs token list\n", which);
 		return -ENOENT;
 	}
 	r = token_input_get("token", which, text, &token);
@@ -122,7 +122,7 @@ int token_revoke(const struct cli_node *n, const char *which)
 	r = cli_order(n, CMD_token_revoke, &cmd);
 	if (r == -ENOENT)
 		print_error("cfs token: cluster %s does not know this token, so it admits no "
-			    "machine here: see cfs token --list\n",
+			    "machine here: see cfs token list\n",
 			    n->id.cluster_name);
 	else if (r < 0)
 		cli_explain("token", n, r);

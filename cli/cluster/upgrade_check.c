@@ -90,7 +90,7 @@ static int add_node(json_t *list, const struct versions *v, size_t i, unsigned t
 		r = add(list, node, "down", 0,
 			json_sprintf("cfsd does not tell its version (%s)",
 				     wire_error_text(nv->err ? nv->err : -EHOSTUNREACH)),
-			"start cfsd on that node, or take the node out with cfs remove");
+			"start cfsd on that node, or take the node out with cfs node remove");
 	return r | add_programs(list, v, node);
 }
 

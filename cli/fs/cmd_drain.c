@@ -110,7 +110,7 @@ static bool show_objections(const struct drain *d, size_t nr_at_risk, const char
 /* Whether the jobs make the drain fail. It says why. */
 static bool fails_for_jobs(const struct drain *d, const struct args *a, size_t nr_at_risk)
 {
-	return a->processes && show_objections(d, nr_at_risk, a->force ? "cfs drain: warning: " : "cfs drain: ") && !a->force;
+	return a->processes && show_objections(d, nr_at_risk, a->force ? "cfs node drain: warning: " : "cfs node drain: ") && !a->force;
 }
 
 static int preview(struct drain *d, const struct args *a)
@@ -130,7 +130,7 @@ static int preview(struct drain *d, const struct args *a)
 	nr_at_risk = drain_assess(d);
 	fails = fails_for_jobs(d, a, nr_at_risk);
 	if (fails)
-		print_error("cfs drain: to accept the loss, add --force\n");
+		print_error("cfs node drain: to accept the loss, add --force\n");
 	drain_judge(d, fails);
 	fprintf(fails ? stderr : stdout, "%s\n", d->verdict);
 	return fails;
@@ -138,7 +138,7 @@ static int preview(struct drain *d, const struct args *a)
 
 static int drain(struct drain *d, const struct args *a)
 {
-	int r = fs_use_node("drain", d->cli, a->node, NODE_DRAINED, true, 0);
+	int r = fs_use_node("node drain", d->cli, a->node, NODE_DRAINED, true, 0);
 	size_t nr_at_risk;
 
 	if (r)
@@ -150,13 +150,13 @@ static int drain(struct drain *d, const struct args *a)
 		r = fs_wait_drained(d->cli, &d->node, seconds_left(d));
 	if (!fails_for_jobs(d, a, nr_at_risk))
 		return r;
-	print_error("cfs drain: do not reboot %s yet; to accept the loss, add --force\n", d->node.name);
+	print_error("cfs node drain: do not reboot %s yet; to accept the loss, add --force\n", d->node.name);
 	return 1;
 }
 
 static int drain_and_report(struct cli_node *n, const struct args *a)
 {
-	const struct config_node *node = cli_node_find("drain", n, a->node);
+	const struct config_node *node = cli_node_find("node drain", n, a->node);
 	json_auto_t *processes = json_array(), *unchecked = json_array(), *warned = json_array(), *declared = json_array();
 	struct drain d = { .cli = n, .takes_processes = a->processes, .is_dry = a->dry_run, .processes = processes, .unchecked = unchecked };
 	int (*run)(struct drain *d, const struct args *a) = a->dry_run ? preview : drain;
@@ -208,7 +208,7 @@ int cmd_drain(int argc, char **argv)
 		  "It also waits for memory that lazy moves have left on the node, and "
 		  "until its connections of services have ended.",
 		  &a);
-	if (cli_connect("drain", &n, FS_ASK_MS) < 0)
+	if (cli_connect("node drain", &n, FS_ASK_MS) < 0)
 		return 1;
-	return a.undo ? fs_use_node("drain", &n, a.node, NODE_STORES, a.no_wait, a.deadline_s) : drain_and_report(&n, &a);
+	return a.undo ? fs_use_node("node drain", &n, a.node, NODE_STORES, a.no_wait, a.deadline_s) : drain_and_report(&n, &a);
 }

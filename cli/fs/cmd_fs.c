@@ -272,7 +272,7 @@ int cmd_fs(int argc, char **argv)
 		  "tier=NAME|none, cold-after=TIME, class=ssd|hdd|any|auto, data-class=ssd|hdd|any|auto, "
 		  "pack=on|off|auto, pack-after=TIME, code=K+M|auto|off or code-after=TIME.\n"
 		  "A command that copies or moves shows its progress. The work continues if the "
-		  "command is interrupted. To empty a node, use cfs drain.",
+		  "command is interrupted. To empty a node, use cfs node drain.",
 		  &w);
 	if (w.verb->run == fs_list && published_is_needed())
 		return fs_list_published(&w.a);

@@ -20,7 +20,7 @@ static int move_to(const struct drain *d, uint32_t pid, const char *target, cons
 	struct move_wait wait = { .title = title, .deadline_ms = d->deadline_ms };
 	const struct msg_goto_req req = { .cpid = pid, .node = target, .save = "" };
 	const struct order_conf conf = {
-		.verb = "drain",
+		.verb = "node drain",
 		.node = d->node.name,
 		.type = MSG_goto,
 		.request = &req,
@@ -36,7 +36,7 @@ static int move_to(const struct drain *d, uint32_t pid, const char *target, cons
 	cleanup_close_p(&sock);
 	if (move_wait_was_interrupted()) {
 		print_error(
-			"cfs drain: interrupted: the other processes stay on %s, and its replicas "
+			"cfs node drain: interrupted: the other processes stay on %s, and its replicas "
 			"continue to leave\n",
 			d->node.name);
 		move_wait_exit_interrupted();

@@ -61,7 +61,7 @@ const struct config_fs *fs_find(const struct cli_node *n, const char *name)
 
 	if (!fs || !fs->is_data)
 		return fs;
-	print_error("cfs fs: %s is a data volume, which the cluster manages: change the filesystems that spread, or use cfs drain\n", name);
+	print_error("cfs fs: %s is a data volume, which the cluster manages: change the filesystems that spread, or use cfs node drain\n", name);
 	return NULL;
 }
 
@@ -83,10 +83,10 @@ const struct config_node *fs_find_store(const struct cli_node *n, const char *na
 	if (!node || (node->state == NODE_UP && node->use == NODE_STORES))
 		return node;
 	if (node->use == NODE_WITNESS)
-		print_error("cfs fs: %s is a witness and stores nothing: choose another node, or run cfs fs witness --undo %s\n", node->name,
+		print_error("cfs fs: %s is a witness and stores nothing: choose another node, or run cfs node set %s use=stores\n", node->name,
 			node->name);
 	else if (node->use != NODE_STORES)
-		print_error("cfs fs: %s is %s and stores nothing: choose another node, or run cfs drain --undo %s\n", node->name,
+		print_error("cfs fs: %s is %s and stores nothing: choose another node, or run cfs node drain --undo %s\n", node->name,
 			node_use_name(node->use), node->name);
 	else
 		print_error("cfs fs: %s is down: start it, or choose another node\n", node->name);

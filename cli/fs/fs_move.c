@@ -207,7 +207,7 @@ static int exchange(struct cli_node *n, const struct config_fs *fs, uint32_t nod
 		return no_wait ? 0 : fs_wait_settled(n, fs->id);
 	if (other)
 		return place(n, fs, (struct cmd_fs_place){ fs->id, other, node }, no_wait);
-	print_error("cfs fs: no other node can take this replica of %s: join one, or use cfs drain\n", fs->name);
+	print_error("cfs fs: no other node can take this replica of %s: join one, or use cfs node drain\n", fs->name);
 	return 1;
 }
 

@@ -81,7 +81,7 @@ static int empty(const char *verb, struct cli_node *n, uint32_t id, enum node_us
 	if (use == NODE_WITNESS)
 		printf("%s is a witness: it stores nothing\n", fs_node_name(n, id));
 	else
-		printf("%s is drained: it serves nothing and has no replicas. cfs drain --undo %s "
+		printf("%s is drained: it serves nothing and has no replicas. cfs node drain --undo %s "
 		       "brings it back\n", fs_node_name(n, id), fs_node_name(n, id));
 	return 0;
 }
@@ -105,7 +105,7 @@ static int fill(const char *verb, struct cli_node *n, uint32_t id, bool no_wait,
 static void describe_last_store(const struct config_node *node, char ret_why[FS_LINE_MAX])
 {
 	snprintf(ret_why, FS_LINE_MAX, "%s is the only node that stores files: join another node, or "
-		 "bring a drained node back with cfs drain --undo", node->name);
+		 "bring a drained node back with cfs node drain --undo", node->name);
 }
 
 /* The node's slots would wait for ever for another node. */
@@ -136,7 +136,7 @@ int fs_use_node(const char *verb, struct cli_node *n, const char *name, enum nod
 	if (!node)
 		return 1;
 	/* A script that drains every node in turn must not make a witness store. */
-	if (node->use == NODE_WITNESS && !strcmp(verb, "drain")) {
+	if (node->use == NODE_WITNESS && !strcmp(verb, "node drain")) {
 		printf("%s is a witness and stays one: it stores nothing\n", node->name);
 		use = NODE_WITNESS;
 		if (!nr_copies_on(n->config, id))
@@ -164,8 +164,8 @@ int fs_use_node(const char *verb, struct cli_node *n, const char *name, enum nod
 int fs_wait_drained(struct cli_node *n, const struct config_node *node, uint64_t limit_s)
 {
 	if (node->use != NODE_WITNESS)
-		return empty("drain", n, node->id, NODE_DRAINED, limit_s);
-	return nr_copies_on(n->config, node->id) ? empty("drain", n, node->id, NODE_WITNESS, limit_s) : 0;
+		return empty("node drain", n, node->id, NODE_DRAINED, limit_s);
+	return nr_copies_on(n->config, node->id) ? empty("node drain", n, node->id, NODE_WITNESS, limit_s) : 0;
 }
 
 bool fs_refuses_drain(const struct config *c, const struct config_node *node, char ret_why[FS_LINE_MAX])
@@ -217,10 +217,10 @@ static bool tell_cost(const struct cli_node *n, const struct config_fs *fs, cons
 		printf("  %s continues with an OLD replica. ALL changes since that replica fell "
 		       "behind are LOST, even those that were synced.\n", fs->name);
 	else if (stale)
-		print_error("cfs fs: %s has no other current replica, and its stale replicas are "
+		print_error("cfs node: %s has no other current replica, and its stale replicas are "
 			    "on nodes that are down: start %s first\n", fs->name, fs_node_name(n, stale));
 	else
-		print_error("cfs fs: %s has its only replica on %s, so all its files would be "
+		print_error("cfs node: %s has its only replica on %s, so all its files would be "
 			    "lost: to accept that, run cfs fs destroy --force %s first\n", fs->name,
 			node->name, fs->name);
 	return !config_fs_in_sync(fs, node->id) || peer || node_is_up(n->config, stale);
@@ -233,7 +233,7 @@ static bool may_give_up(const struct cli_node *n, const struct fs_args *a, const
 	DATA_REPORTS(data);
 
 	if (node->state != NODE_DOWN && node->state != NODE_NEVERUP) {
-		print_error("cfs fs: %s is %s, and only a node that is down can be given up: cfs drain empties a running node\n", node->name,
+		print_error("cfs node: %s is %s, and only a node that is down can be given up: cfs node drain empties a running node\n", node->name,
 			node_state_name(node->state));
 		return false;
 	}
@@ -255,7 +255,7 @@ static bool may_give_up(const struct cli_node *n, const struct fs_args *a, const
 		printf("  %zu of its %zu data volumes lose nothing.\n", nr_safe, nr_volumes);
 	if (!possible || a->yes)
 		return possible;
-	return cli_confirm("fs", "If the node can still be started, start it instead: then nothing is lost.", node->name);
+	return cli_confirm("node", "If the node can still be started, start it instead: then nothing is lost.", node->name);
 }
 
 static bool waits_for_node(const struct placement *p, const struct config_fs *fs, const void *node)
@@ -265,7 +265,7 @@ static bool waits_for_node(const struct placement *p, const struct config_fs *fs
 
 int fs_give_up(struct cli_node *n, const struct fs_args *a)
 {
-	const struct config_node *found = cli_node_find("fs", n, a->words[0]);
+	const struct config_node *found = cli_node_find("node", n, a->words[0]);
 	struct config_node node;
 	int r;
 
@@ -274,19 +274,19 @@ int fs_give_up(struct cli_node *n, const struct fs_args *a)
 	node = *found;
 	r = cli_order(n, CMD_node_set_use, &(struct cmd_node_set_use){ node.id, NODE_GIVEN_UP });
 	if (r == -EBUSY)
-		print_error("cfs fs: %s has come back meanwhile, and is not given up\n", node.name);
+		print_error("cfs node: %s has come back meanwhile, and is not given up\n", node.name);
 	else if (r < 0)
-		cli_explain("fs", n, r);
+		cli_explain("node", n, r);
 	if (r < 0)
 		return 1;
 	if (fs_wait(n, &(struct fs_wait){ waits_for_node, &node.id, GIVE_UP_MS }) < 0) {
-		print_error("cfs fs: a filesystem cannot continue without %s: another of its nodes "
+		print_error("cfs node: a filesystem cannot continue without %s: another of its nodes "
 			    "is down, or has no usable replica; see cfs fs list. Repeat the "
-			    "command after the repair, or run cfs drain --undo %s to wait for the "
+			    "command after the repair, or run cfs node drain --undo %s to wait for the "
 			    "node again\n", node.name, node.name);
 		return 1;
 	}
-	if (cli_remove_node("fs", n, node.id, node.name))
+	if (cli_remove_node("node", n, node.id, node.name))
 		return 1;
 	printf("%s is given up, and was removed from cluster %s.\n", node.name, n->id.cluster_name);
 	return 0;

@@ -40,7 +40,7 @@ void help_print_overview(FILE *out)
 {
 	fputs("usage: cfs COMMAND [SUBCOMMAND] [OPTION...] [ARGUMENT...]; add -h for more\n", out);
 	for (const struct grammar_row *row = grammar; row->kind; row++)
-		if (row->kind == ROW_GROUP)
+		if (row->kind == ROW_GROUP && row->name)
 			print_group(out, row);
 }
 

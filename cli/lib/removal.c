@@ -42,7 +42,7 @@ static void explain(const char *verb, const struct cli_node *n, const struct con
 		if (c)
 			print_filesystems(c, id, true);
 		fprintf(stderr, ": start the node, and remove it when cfs status shows another "
-				"node in sync; if it will never start again, see cfs fs give-up\n");
+				"node in sync; if it will never start again, see cfs node remove --give-up\n");
 		break;
 	case -EAGAIN:
 		print_error("cfs %s: node %s still counts as an in-sync replica of filesystem", verb, name);
@@ -50,7 +50,7 @@ static void explain(const char *verb, const struct cli_node *n, const struct con
 			print_filesystems(c, id, false);
 		fprintf(stderr, ": no other node with an in-sync replica is up to take over, or "
 				"all have lost power; if the node will never start again, see cfs "
-				"fs give-up\n");
+				"node remove --give-up\n");
 		break;
 	default:
 		cli_explain(verb, n, err);

@@ -107,7 +107,7 @@ static bool quorum_is_gone(struct recover_plan *plan)
 	if (2 * nr_left <= nr_voters)
 		return !is_refused(&plan->node);
 	print_error("cfs recover: cluster %s still has %zu of %zu voters, which is a quorum, and "
-		    "needs no recovery: start cfsd here, and remove lost nodes with cfs remove\n",
+		    "needs no recovery: start cfsd here, and remove lost nodes with cfs node remove\n",
 		    c->name, nr_left, nr_voters);
 	return false;
 }

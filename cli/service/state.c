@@ -121,7 +121,7 @@ int services_wait_drained(struct cli_node *n, uint32_t node, uint64_t deadline_m
 		if (r && now_ms < heard_ms + UNHEARD_MS)
 			continue;
 		if (r)
-			cli_explain("drain", n, r);
+			cli_explain("node drain", n, r);
 		if (r || !self || self->use != NODE_DRAINED)
 			return r;
 		heard_ms = now_ms;
@@ -132,7 +132,7 @@ int services_wait_drained(struct cli_node *n, uint32_t node, uint64_t deadline_m
 		    (!left.serves || now_ms >= began_ms + COUNT_MS))
 			break;
 		if (deadline_ms && now_ms >= deadline_ms && (left.connections || left.directs)) {
-			print_error("cfs drain: the deadline has passed, and %s still has %llu "
+			print_error("cfs node drain: the deadline has passed, and %s still has %llu "
 				    "connections "
 				    "of services. It gets no new ones: see cfs service show\n",
 				    self->name, (unsigned long long)left.connections);

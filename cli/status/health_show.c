@@ -34,7 +34,7 @@ static const char *remedy_text(const struct config *c, const struct health_risk 
 	case REMEDY_START_OR_DRAIN:
 		snprintf(buf, REMEDY_LEN,
 			 "Start cfsd on %s, or move its replica to another "
-			 "node, which may have to join first: cfs drain %s.",
+			 "node, which may have to join first: cfs node drain %s.",
 			 other, other);
 		return buf;
 	case REMEDY_CONNECT:

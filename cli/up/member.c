@@ -168,7 +168,7 @@ static int check_witness(const struct config_node *self)
 	if (self->state == NODE_NEVERUP && !self->voter)
 		return new_node_become_witness("up");
 	print_error("cfs up: %s is a node already, and may have replicas: make it a witness with "
-		    "cfs fs witness %s\n",
+		    "cfs node set %s use=witness\n",
 		    self->name, self->name);
 	return 1;
 }

@@ -127,7 +127,7 @@ static int refuse(const struct raft_store *st, int err)
 		log_error("cluster", "the disk of %s is full: free some space, and start cfsd again", st->dir);
 	if (err == -EBADMSG || err == -EIO)
 		log_error("cluster", "%s cannot be read, so this node may have forgotten its vote: if the "
-			  "disk has lost it, run cfs remove on another node and join again", st->dir);
+			  "disk has lost it, run cfs node remove on another node and join again", st->dir);
 	return err;
 }
 

@@ -507,7 +507,7 @@ static void complain_once(struct target *t)
 		return;
 	t->complained = true;
 	log_warn("migrate", "process %u is restored here but suspended, because %s has not confirmed the move. If %s is off "
-		 "for good, run `cfs remove %s` or `cfs migrate --force %u %s`", t->cpid, node, node, node, t->cpid,
+		 "for good, run `cfs node remove %s` or `cfs migrate --force %u %s`", t->cpid, node, node, node, t->cpid,
 		 service_node_name(t->svc, t->svc->conf.node_id));
 }
 

@@ -210,7 +210,7 @@ bool plan_awaits_home(const struct plan_devs *devs, const struct tree *tree, str
 {
 	if (!devs->homefs || homefs_request(tree->procs[0].pid, HOMEFS_IOCTL_WAITS) != -EHOSTDOWN)
 		return false;
-	reasons_add(reasons, "waiting: the job waits for the local files of its home node: start that node, or remove it with cfs remove");
+	reasons_add(reasons, "waiting: the job waits for the local files of its home node: start that node, or remove it with cfs node remove");
 	return true;
 }
 

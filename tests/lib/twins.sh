@@ -33,7 +33,7 @@ twins() # NODE COMMAND
 drain_twins()
 {
 	local json round
-	local drain='set -o pipefail; { cfs drain --detached --json node1 2>&1 >&3 | tee -a /cluster/twins/drains >&2; } 3>&1'
+	local drain='set -o pipefail; { cfs node drain --detached --json node1 2>&1 >&3 | tee -a /cluster/twins/drains >&2; } 3>&1'
 	for round in 1 2 3 4; do
 		step "drain $round"
 		if json=$(ON_LIMIT=3000 on_node node1 bash -c "$drain" </dev/null); then return; fi

@@ -54,7 +54,11 @@ check_help() # VERB [SUBCOMMAND]
 for verb in "${verbs[@]}"; do
 	grep -q "^\.B $verb\$" man/cfs.1 || complain "man/cfs.1 does not explain $verb"
 	pages=$(pages_of "$verb" | xargs -r sed 's/\\-/-/g')
-	[[ $overview == *"  cfs $verb "* ]] || complain "cfs --help does not tell of $verb"
+	if [[ $verb == drain || $verb == remove ]]; then
+		[[ $overview != *"  cfs $verb "* ]] || complain "cfs --help teaches $verb beside node $verb"
+	else
+		[[ $overview == *"  cfs $verb "* ]] || complain "cfs --help does not tell of $verb"
+	fi
 	[[ $("$cfs" --complete "$verb") == *"$verb"* ]] || complain "the completion lacks $verb"
 	is 0 "$cfs" "$verb" --help
 	is 0 "$cfs" "$verb" '-?'

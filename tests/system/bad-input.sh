@@ -27,7 +27,7 @@ step "words that are wrong, and output that goes nowhere"
 must_fail "cannot be the name of a node" on node1 cfs init --name 7
 must_fail "unexpected argument node2" on node1 cfs status node2
 from=$SECONDS
-must_fail "node node2 is UP" on node1 cfs remove node2
+must_fail "node node2 is UP" on node1 cfs node remove node2
 time_bound "seconds to refuse the removal of a node that is up" $((SECONDS - from)) 2
 must_fail "no such process" on node1 cfs migrate 99999999 node2
 must_fail "No space left" on node1 sh -c 'cfs status >/dev/full'

@@ -101,7 +101,7 @@ on node1 cfs balance add sleep
 eventually 10 "the listed program is balanced" reads "$parent/balance" 1
 must_be "the child that opted out" "$(get "$child/balance")" 0
 must_be "loadlevellist" "$(get cluster/loadlevellist)" sleep
-on node1 cfs drain --no-wait node3
+on node1 cfs node drain --no-wait node3
 eventually 5 "node3 is drained" has_states "on off drained"
 put "$parent/mignodes" node3
 must_fail "down, drained or too old" put "$parent/goto" best

@@ -72,7 +72,7 @@ must_have_been_rebuilt node3 node4 node5
 
 step "a dead node is given up"
 kill_nodes node5
-must_say "lose nothing" cfs fs give-up node5 --yes
+must_say "lose nothing" cfs node remove --give-up node5 --yes
 survives home 1 || fail "$(cfs status)"
 
 step "two more faults are one too many"

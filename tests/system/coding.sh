@@ -72,10 +72,10 @@ await_health
 eventually 120 "a scrub is clean" cfs scrub home >/dev/null
 
 step "a drain moves the shards, unless the code needs the node"
-cfs drain node7 >/dev/null
+cfs node drain node7 >/dev/null
 must_be "the shard volumes of node7" "$(shard_volumes_on node7)" ""
-must_fail "needs 6 nodes" cfs drain node6
-cfs drain --undo node7 >/dev/null
+must_fail "needs 6 nodes" cfs node drain node6
+cfs node drain --undo node7 >/dev/null
 await_health
 
 step "two nodes die for good"

@@ -77,7 +77,7 @@ recover()
 fault_death() { lab crash "$node"; recover; lab start "$node"; }
 fault_cut() { lab cut "$node"; recover; lab heal "$node"; }
 fault_power() { lab lose-power "$node"; lab crash "$node"; recover; lab start "$node"; }
-fault_drain() { on node4 cfs drain "$node" >/dev/null; recover; on node4 cfs drain --undo "$node" >/dev/null; }
+fault_drain() { on node4 cfs node drain "$node" >/dev/null; recover; on node4 cfs node drain --undo "$node" >/dev/null; }
 fault_all_stopped()
 {
 	on "$node" pkill -STOP 'cfs'
@@ -112,7 +112,7 @@ PROGRAMS=(cfsd cfs-migrated cfs-lease cfs-job cfs-unit-ready mount.fuse.cfs)
 lab up 4 --disk ext4:1G
 prepare_for_podman node1 node2 node3
 asked=node4 starts=()
-on node1 cfs drain node4 >/dev/null
+on node1 cfs node drain node4 >/dev/null
 on node1 cfs ip add $ADDRESS >/dev/null
 on node1 sh -c 'mkdir /cluster/w; install -d -o 70 -m 700 /cluster/w/data'
 install -d -m 777 "$work/host"

@@ -50,11 +50,11 @@ await web node node3 6
 await web state running
 eventually 5 "it answers again" serves "$address:8080"
 lab start node2
-said=$(on node1 cfs drain node3)
+said=$(on node1 cfs node drain node3)
 [[ $said == *"web was restarted on node2"* ]] || fail "the drain says: $said"
 log_has web '^stopped in order$' || fail "it has not got its image's stop signal"
 must_be "the times that nodes have got the image" "$(job logs web | grep -c 'gets the image')" 2
-on node1 cfs drain --undo node3 >/dev/null
+on node1 cfs node drain --undo node3 >/dev/null
 
 step "a new archive counts from the next run, and data outside the volumes is named"
 web_image two | put web.tar
@@ -94,7 +94,7 @@ job add roots --wait --image web.tar --nodes "$(field ann/own node)"
 on "$(field ann/own node)" sh -c 'cd /run/cfs-containers; ln -sf "$PWD"/*-0/podman.sock "$(echo *-1234)"'
 [[ $(podman_of ann/own ps 2>&1 || true) == *"permission denied"* ]] || fail "root has followed the user's link"
 job remove roots
-[[ $(on node1 cfs drain --dry-run "$(field ann/own node)") != *httpd* ]] || fail "a drain takes the container for no job"
+[[ $(on node1 cfs node drain --dry-run "$(field ann/own node)") != *httpd* ]] || fail "a drain takes the container for no job"
 must_fail "below 1024" as_ann cfs job add low --image web.tar --ip auto --publish 80:8080
 doctor_says "3 of 3 nodes have Podman" || fail "the doctor says: $(on node1 cfs doctor)"
 on node3 sh -c 'echo ann:600000:65536 >/etc/subuid; mount -t tmpfs none /usr/local/bin; mount --bind /dev/null /usr/bin/newuidmap'

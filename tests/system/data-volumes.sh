@@ -66,12 +66,12 @@ eventually 90 "the replicas are apart" every 'not {"node2", "node3"} <= set(v["m
 
 step "a drain moves them"
 cfs fs create home --at /cluster/home
-cfs drain node4
+cfs node drain node4
 every '"node4" not in v["members"]' || fail "node4 has replicas"
 end_if_short
 
 step "damage on a data volume counts for its filesystems"
-cfs drain --undo node4
+cfs node drain --undo node4
 must_say "warning" cfs fs create one --at /cluster/one --on node1 --copies 1 --spread on
 eventually 60 "six more volumes a disk" has_volumes 32
 cfs fs set one spread-after=1s
@@ -97,11 +97,11 @@ must_say "DOWN: .*data volume" cfs status --check
 for flag in direct fullblock; do
 	must_say "^137$" on node2 sh -c "timeout --foreground -s KILL 4 dd if=/cluster/one/file of=/dev/null bs=4M iflag=$flag; echo \$?"
 done
-must_fail "cfs fs destroy --force .data-" cfs fs give-up --yes node4
+must_fail "cfs fs destroy --force .data-" cfs node remove --give-up --yes node4
 for name in $(says node1 '*[v["name"] for v in s["data_volumes"] if v["members"] == ["node4"]]'); do
 	cfs fs destroy --force "$name"
 done
-cfs fs give-up --yes node4
+cfs node remove --give-up --yes node4
 cfs fs acknowledge-loss .data
 eventually 60 "the loss is reported without a read" on node1 sh -c 'cfs status | grep -q "DATA LOSS.*one"'
 cfs fs acknowledge-loss one

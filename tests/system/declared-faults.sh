@@ -103,7 +103,7 @@ node=$(field only node)
 job add counter --wait --nodes "$node" -- sh -c 'i=0; while :; do echo $((i += 1)); sleep 0.1; done'
 job set counter --nodes ''
 pid=$(field counter pid)
-on "$node" cfs drain --processes "$node" >/dev/null
+on "$node" cfs node drain --processes "$node" >/dev/null
 is_drained "$node" || fail "the drain has not waited for the job"
 moves_from "$node"
 must_be "the pid of the job that has moved" "$(field counter pid)" "$pid"
@@ -115,7 +115,7 @@ sleep 5
 must_be "its pid" "$(field counter pid) $(field counter state)" "$pid running"
 job logs counter | awk '/^[0-9]+$/ && $1 != ++n { exit 1 }' || fail "the log has a gap"
 lab start "$node"
-on "$asked" cfs drain --undo "$node" >/dev/null
+on "$asked" cfs node drain --undo "$node" >/dev/null
 job remove counter
 
 step "a job that has moved restarts if it is cut off from its local files"

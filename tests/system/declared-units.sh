@@ -105,13 +105,13 @@ job add server --wait --nodes node2 --check-interval 1s --check-timeout 30s --pr
 	'setsid sleep 1002 & grep -q server.py /proc/$(cat /tmp/server.pid)/cmdline && socat -u /dev/null UNIX:/tmp/server.sock && echo >>checks' \
 	-- python3 server.py
 job set server --nodes node2,node3 >/dev/null
-[[ $(on node1 cfs drain node2) == *"server continues on node3"* ]] || fail "it has not moved: $(job logs server)"
+[[ $(on node1 cfs node drain node2) == *"server continues on node3"* ]] || fail "it has not moved: $(job logs server)"
 on node1 rm /cluster/w/checks
 eventually 10 "three checks pass" on node1 sh -c '[ "$(cat /cluster/w/checks 2>/dev/null | wc -l)" -ge 3 ]'
 must_be "its restarts" "$(field server restarts)" 0
 (($(on node3 pgrep -cfx 'sleep 1002') <= 1)) || fail "the checks have left processes"
 job remove server
-on node1 cfs drain --undo node2 >/dev/null
+on node1 cfs node drain --undo node2 >/dev/null
 
 step "a user can read their log, and store nothing beside it"
 on node1 sh -c 'install -d /cluster/.jobs; install -d -o 1234 -m 700 /cluster/.jobs/1234; echo secret >/cluster/secret'

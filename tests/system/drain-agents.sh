@@ -21,7 +21,7 @@ start_job() # UID HOME SECONDS
 drain_names() # JOBS [OPTION]
 {
 	local json status=0
-	json=$(on node1 cfs drain --detached --json "${@:2}" node1) || status=$?
+	json=$(on node1 cfs node drain --detached --json "${@:2}" node1) || status=$?
 	must_be "the jobs at risk" "$(python3 -c "import json, sys
 print(*sorted(p['pid'] for p in json.load(sys.stdin)['processes'] if p['at_risk']))" <<<"$json")" "$1"
 	must_be "whether the drain has failed" $((status != 0)) $((${#1} > 0))
@@ -39,7 +39,7 @@ as 1234 /tmp/ann 'mkdir -p -m 700 ann/.gnupg; gpg-agent --daemon'
 drain_names "$job" --dry-run
 drain_names "$job"
 gpg=$(pid_of -x gpg-agent)
-must_fail "agent (gpg-agent $gpg): it LOSES" on node1 cfs drain --detached node1
+must_fail "agent (gpg-agent $gpg): it LOSES" on node1 cfs node drain --detached node1
 on node1 kill $((gpg - 4194304))
 eventually 30 "it has ended" on node1 sh -c '! pgrep -x gpg-agent'
 drain_names ""

@@ -16,7 +16,7 @@ on node1 sh -c 'cd /; setsid -f sleep 1001 </dev/null >/dev/null 2>&1'
 eventually 30 "the job runs" on node1 pgrep -fx "sleep 1001" >/dev/null
 on node1 cfs migrate "$(on node1 pgrep -fx "sleep 1001")" node2
 
-on node1 cfs drain --processes --dry-run node1 &
+on node1 cfs node drain --processes --dry-run node1 &
 drain=$!
 eventually 60 "node2 is asked" on node2 pgrep -r T -x cfs-migrated >/dev/null
 sleep 12 # longer than the drain waits for other answers

@@ -58,7 +58,7 @@ END
 
 step "the drain names a lock on a disk that the boot does not wait for"
 fstab_has() { on node1 sh -c 'echo "$0" >/etc/fstab' "$1"; }
-drain_names_it() { must_fail "lock ($disk/late/lock): after the boot" on node1 cfs drain --processes --dry-run node1; }
+drain_names_it() { must_fail "lock ($disk/late/lock): after the boot" on node1 cfs node drain --processes --dry-run node1; }
 on node1 sh -c 'install -d -o 65534 $0; mount --bind $0 $0' "$disk/late"
 agent_start node1 late
 late=$(agent_pid node1 late)
@@ -72,7 +72,7 @@ for option in nofail _netdev noauto,x-systemd.automount; do
 	drain_names_it
 done
 fstab_has "/dev/late $disk/late/ ext4 noatime"
-on node1 cfs drain --processes --dry-run node1
+on node1 cfs node drain --processes --dry-run node1
 on node1 sh -c 'echo KILL >/cluster/proc/$0/signal' "$late"
 eventually 30 "the job has ended" on node1 flock -n "$disk/late/lock" true
 
@@ -94,7 +94,7 @@ flock_says job /run/lock/job
 flock_says job "$disk/shared" 1
 lockf_says 2 3
 sql_says 'insert into t values(1)' '[]'
-on node1 cfs drain --processes node1
+on node1 cfs node drain --processes node1
 must_be "the free locks" "$(free_locks)" "read byte2"
 
 step "they stay while cfsd is stopped, and when it is back"
@@ -138,7 +138,7 @@ step "the lock of the ended job is released"
 eventually 90 "it is free" are_free "tmp run read byte2 byte3 ended"
 
 step "the others come home"
-on node1 cfs drain --undo node1
+on node1 cfs node drain --undo node1
 on node1 cfs migrate "$job" node1
 must_be "the free locks" "$(free_locks)" "tmp run read byte2 byte3 ended db"
 agent_was_not_told job

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
-# cfs drain --processes: a node with ten jobs is drained and killed, and all ten finish.
+# cfs node drain --processes: a node with ten jobs is drained and killed, and all ten finish.
 # shellcheck disable=SC2016 # for the nodes' shells
 . "$(dirname "$0")/../lib/functions.sh"
 requires_lab
@@ -24,7 +24,7 @@ where() { on "$1" cat "/cluster/proc/$2/where"; }
 signal() { on "$1" sh -c "echo $3 >/cluster/proc/$2/signal"; }
 # An expression of Python over the result r, and its processes p by pid.
 result() { python3 -c "import json, sys; r = json.load(sys.stdin); p = {o['pid']: o for o in r['processes']}; print($1)" <<<"$json"; }
-has_said() { [[ $said == *"$1"* ]] || fail "cfs drain said: $said; expected to see: $1"; }
+has_said() { [[ $said == *"$1"* ]] || fail "cfs node drain said: $said; expected to see: $1"; }
 
 lab up 3
 on node1 cfs balance off
@@ -58,7 +58,7 @@ if is_short; then
 	spawn node2 "exec cfs run --node node1 python3 chain.py 0 >out0"
 	pid=$(pid_of node1 "python3 chain.py 0")
 	eventually 60 "three replicas are in sync" copies_in_sync node1 3
-	on node2 cfs drain --processes node1
+	on node2 cfs node drain --processes node1
 	[[ $(where node2 "$pid") == node[23] ]] || fail "the job has not left node1"
 	lab crash node1
 	eventually 20 "the job goes on" on node2 awk 'END { exit NR <= 10 }' /cluster/work/out0
@@ -102,12 +102,12 @@ eventually 30 "the main thread exits" on node1 sh -c 'grep -qs ^State:.Z "/proc/
 headless=$((4194304 + $(on node1 cat /cluster/work/headless)))
 
 step "wrong use"
-must_fail "cannot be combined with --no-wait" on node2 cfs drain --processes --no-wait node1
-must_fail "--undo cannot be combined" on node2 cfs drain --processes --undo node1
+must_fail "cannot be combined with --no-wait" on node2 cfs node drain --processes --no-wait node1
+must_fail "--undo cannot be combined" on node2 cfs node drain --processes --undo node1
 
 step "a dry run"
-must_fail "would continue with one replica fewer" on node2 cfs drain --processes --dry-run node1
-json=$(on node2 cfs drain --processes --dry-run --json node1) && fail "the dry run found no obstacle"
+must_fail "would continue with one replica fewer" on node2 cfs node drain --processes --dry-run node1
+json=$(on node2 cfs node drain --processes --dry-run --json node1) && fail "the dry run found no obstacle"
 [[ $json == *'"verdict": "A drain would be incomplete, '*'the filesystem'*' root'*'one replica fewer'* ]] || fail "the verdict: $json"
 must_be "the number of movable jobs" "$(result "sum(o['state'] == 'movable' for o in p.values())")" $JOBS
 must_be "the others" "$(result "*[p[i]['state'] for i in ($ordinary, $stuck, $earlier, $remote)]")" "stays failed away away"
@@ -120,7 +120,7 @@ must_be "where a job is" "$(where node2 "${pids[0]}")" node1
 copies_in_sync node2 3 || fail "the dry run has moved a replica"
 
 step "a plain drain warns"
-said=$(on node2 cfs drain node1)
+said=$(on node2 cfs node drain node1)
 has_said "$earlier (sleep, user 1234) on node2"
 has_said "pipe (standard output): its next output ENDS it"
 has_said "${pids[0]} (python3, user 1234): only --processes moves it"
@@ -138,10 +138,10 @@ signal node2 "$late" TERM
 
 step "a deadline"
 on node1 sh -c 'kill -STOP $0; (sleep 4; kill -CONT $0) >/dev/null 2>&1 &' "$(on node1 pgrep -x cfs-migrated)"
-must_fail "(python3, user 1234): the deadline has passed" on node2 cfs drain --processes --deadline 1 node1
+must_fail "(python3, user 1234): the deadline has passed" on node2 cfs node drain --processes --deadline 1 node1
 
 step "the drain"
-said=$(on node1 cfs drain --processes node1 2>&1) && fail "the drain has succeeded although a job stays"
+said=$(on node1 cfs node drain --processes node1 2>&1) && fail "the drain has succeeded although a job stays"
 echo "$said"
 has_said "these processes have not moved"
 has_said "$stuck (sleep, user 1234): local-lock"
@@ -149,8 +149,8 @@ has_said "$ordinary (sleep, user 1234): it is a detached job"
 has_said "$locked (sleep, user 1234): lock"
 signal node2 "$locked" TERM
 signal node2 "$stuck" TERM
-must_fail "$earlier (sleep)" on node2 cfs drain --processes node1
-on node2 cfs drain --processes --force node1 >/dev/null
+must_fail "$earlier (sleep)" on node2 cfs node drain --processes node1
+on node2 cfs node drain --processes --force node1 >/dev/null
 must_be "the number of jobs elsewhere" "$(for pid in "${pids[@]}"; do where node2 "$pid"; done | grep -cx 'node[23]')" $JOBS
 
 step "node1 begins to shut down, and dies"
@@ -161,8 +161,8 @@ lab cut node1
 
 step "a node that is down is not reported as empty"
 eventually 30 "node1 is down" on node2 grep -q 'node1.*DOWN' /cluster/proc/cluster/members
-must_fail "node1 may still run processes" on node2 cfs drain --processes node1
-json=$(on node2 cfs drain --json node1)
+must_fail "node1 may still run processes" on node2 cfs node drain --processes node1
+json=$(on node2 cfs node drain --json node1)
 must_be "the unchecked nodes of a plain drain" "$(result "r['unchecked']")" "['node1']"
 
 step "its jobs can be seen, signalled and moved"
@@ -186,7 +186,7 @@ step "node1 is back"
 on node1 rm /run/cfs/shutting-down
 lab heal node1
 lab start node1
-on node2 cfs drain --undo node1
+on node2 cfs node drain --undo node1
 must_be "where node1 sees the job" "$(where node1 "${pids[9]}")" "$other"
 must_be "the jobs in its list" "$(on node1 globalview pgrep -cf '^python3 chain.py')" 5
 on node1 sh -c "echo home >/cluster/proc/${pids[9]}/goto"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
-# cfs drain succeeds only if the jobs will outlive a reboot, takes detached jobs along on request,
+# cfs node drain succeeds only if the jobs will outlive a reboot, takes detached jobs along on request,
 # and their Unix sockets come back with the node.
 # shellcheck disable=SC2016 # for the nodes' shells
 . "$(dirname "$0")/../lib/functions.sh"
@@ -22,7 +22,7 @@ pid_of() # COMMAND-LINE
 end() { on node2 sh -c "echo KILL >/cluster/proc/$1/signal"; eventually 10 "$1 ends" on node2 test ! -e "/cluster/proc/$1/stat"; }
 at_risk() { python3 -c 'import json, sys; print(*sorted(p["pid"] for p in json.load(sys.stdin)["processes"] if p["at_risk"]))'; }
 sorted() { printf '%s\n' "$@" | sort -n | paste -sd ' '; }
-has_said() { [[ $said == *"$1"* ]] || fail "cfs drain said: $said; expected to see: $1"; }
+has_said() { [[ $said == *"$1"* ]] || fail "cfs node drain said: $said; expected to see: $1"; }
 answers() { [[ $(as_user node1 python3 client.py "$1" 2>/dev/null) == node[23]" 1234" ]]; }
 rights() { on node1 stat -c '%n %u %g %a' /tmp/tmux-1234{,/default} /run/app{,/own,/own/s} /run/user/1234{,/s}; }
 
@@ -78,22 +78,22 @@ eventually 30 "the server listens" as_user node1 python3 client.py @abstract >/d
 before=$(rights)
 
 step "a dry run names those that would not outlive a reboot"
-json=$(on node2 cfs drain --processes --dry-run --json node1) && fail "the dry run has succeeded"
+json=$(on node2 cfs node drain --processes --dry-run --json node1) && fail "the dry run has succeeded"
 must_be "the jobs at risk" "$(at_risk <<<"$json")" "$(sorted "$piped" "$hidden" "$locker" "$nohup" "$server" "$tmux")"
-must_fail "add --processes" on node2 cfs drain --force node1
+must_fail "add --processes" on node2 cfs node drain --force node1
 
 step "so does the drain, also when it is repeated"
-said=$(on node1 cfs drain --detached node1 2>&1 | tee >(cat >&2)) && fail "the drain has succeeded"
+said=$(on node1 cfs node drain --detached node1 2>&1 | tee >(cat >&2)) && fail "the drain has succeeded"
 has_said "remedy: restart it with >>/cluster/FILE"
 has_said "lock (/run/user/1234/lock): after the boot another process can TAKE the lock"
 has_said "$attached (sleep, ann): it is no job"
-json=$(on node1 cfs drain --detached --json node1) && fail "the second drain has succeeded"
+json=$(on node1 cfs node drain --detached --json node1) && fail "the second drain has succeeded"
 must_be "the jobs at risk" "$(at_risk <<<"$json")" "$(sorted "$piped" "$hidden" "$locker")"
-on node1 cfs drain --detached --force node1 >/dev/null
+on node1 cfs node drain --detached --force node1 >/dev/null
 end "$piped"
 end "$hidden"
 end "$locker"
-on node1 cfs drain --detached node1
+on node1 cfs node drain --detached node1
 
 step "a job connects between its dry run and its move"
 on node1 tee /cluster/work/late.py >/dev/null <<'END'
@@ -137,7 +137,7 @@ print("finished")
 END
 spawn 'exec python3 own.py >own.out 2>&1'
 eventually 30 "it listens" on node1 test -S /tmp/own
-on node1 cfs drain --detached node1 >/dev/null
+on node1 cfs node drain --detached node1 >/dev/null
 
 step "node1 reboots"
 lab crash node1
@@ -171,7 +171,7 @@ as_user node1 tmux new-window -d 'until tmux ls; do sleep 1; done >inside'
 eventually 60 "tmux answers inside" on node2 test -s /cluster/work/inside
 
 step "the server comes home"
-on node2 cfs drain --undo node1
+on node2 cfs node drain --undo node1
 on node2 cfs migrate "$server" node1
 must_be "its answer" "$(as_user node1 python3 client.py /run/app/own/s)" "node1 1234"
 

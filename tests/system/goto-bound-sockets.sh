@@ -187,7 +187,7 @@ agent_says late 1 1
 daemon=$(agent_pid node2 late)
 leaves_daemon node3 "$daemon"
 agent_says late "ask_unix('/tmp/parent2')" "parent2 sees 65534"
-said=$(on node1 cfs drain --processes --dry-run node2 2>&1) || true
+said=$(on node1 cfs node drain --processes --dry-run node2 2>&1) || true
 [[ $said == *"$daemon (python3"* ]] || fail "the drain said: $said"
 on node3 cfs migrate "$daemon" node3
 agent_says late "ask_unix('/tmp/parent2')" "parent2 sees 65534"

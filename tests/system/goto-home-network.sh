@@ -117,7 +117,7 @@ moves_silently "$server" node1
 is_served server 7003
 
 step "a connection avoids a drained home, whose reboot would break it"
-on node3 cfs drain --no-wait node1 >/dev/null
+on node3 cfs node drain --no-wait node1 >/dev/null
 eventually 10 "it does" agent_would_say job "ask('10.99.0.3', 7000)" "node3 sees ::ffff:10.99.0.2"
 reaches_home job
 

@@ -51,12 +51,12 @@ finish
 
 step "a drain of the source waits for it"
 move_lazily
-drain_gives_up() { [[ $(on node2 cfs drain --deadline 2s node1 2>&1) == *"processes still need"* ]]; }
+drain_gives_up() { [[ $(on node2 cfs node drain --deadline 2s node1 2>&1) == *"processes still need"* ]]; }
 eventually 10 "only the memory holds the drain up" drain_gives_up
 fast_link node1
-on node2 cfs drain node1
+on node2 cfs node drain node1
 ! is_fetching || fail "the drain has not waited"
-on node2 cfs drain --undo node1
+on node2 cfs node drain --undo node1
 is_intact
 finish
 

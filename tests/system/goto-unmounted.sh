@@ -24,7 +24,7 @@ done
 on node1 cfs migrate --dry-run "$(start / /dev/null)" node2
 
 step "node2 has the fewest jobs, but is chosen only if there is no other"
-on node1 cfs drain --no-wait node1
+on node1 cfs node drain --no-wait node1
 for _ in 1 2 3 4 5; do must_be "the chosen node" "$(chosen)" node3; done
-on node1 cfs drain --no-wait node3
+on node1 cfs node drain --no-wait node3
 eventually 5 "node2 is chosen" is_chosen node2

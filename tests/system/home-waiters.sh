@@ -110,11 +110,11 @@ start 1500 sh literal >/dev/null
 start_job # which is refused at first
 other=$(start 1500 flock --no-fork /var tail --pid="$child" -f /dev/null) # which cannot move
 start 1500 sh by-pid "$child" >/dev/null
-must_fail "has the job's child $child" on node1 cfs drain --detached --dry-run node1
+must_fail "has the job's child $child" on node1 cfs node drain --detached --dry-run node1
 stop "$other"
-said=$(on node1 cfs drain --detached --dry-run node1) || fail "the dry run said: $said"
+said=$(on node1 cfs node drain --detached --dry-run node1) || fail "the dry run said: $said"
 [[ $said != *"cannot move"* ]] || fail "the dry run said: $said"
-said=$(on node1 cfs drain --detached node1)
+said=$(on node1 cfs node drain --detached node1)
 [[ $said != *warning* ]] || fail "the drain said: $said"
 must_be "the jobs that have moved" "$(grep -c ' has moved to ' <<<"$said")" 6
 on node2 grep -q '^pids node1 ' "/cluster/proc/$((1 << 22 | by_name))/depends" || fail "it does not depend on home's pids"
@@ -134,7 +134,7 @@ other=$(start 1500 sh -c 'sh by-file; :')
 eventually 10 "its child runs" on node1 pgrep -P "$other" >/dev/null
 start 1500 sh -c 'sh compute; :' >/dev/null
 eventually 100 "the job has computed" on node1 test -e /cluster/w/busy/warm
-said=$(on node1 cfs drain --detached node1)
+said=$(on node1 cfs node drain --detached node1)
 grep -q "$((1 << 22 | other)) .* has moved to .*(1 of 2)" <<<"$said" || fail "the drain said: $said"
 on node2 touch /cluster/w/busy/end
 eventually 10 "the waiter goes on when the child has ended" has_results "file busy/end"

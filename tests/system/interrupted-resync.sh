@@ -37,7 +37,7 @@ eventually 60 "the resync is under way" is_copying
 
 step "the source is lost"
 lab kill "$primary"
-eventually 30 "the source is given up" on "$client" cfs fs give-up "$primary" --yes
+eventually 30 "the source is given up" on "$client" cfs node remove --give-up "$primary" --yes
 eventually 60 "the other replica is served" has 'f["server"]' "$backup"
 lab kill "$client" mount.fuse.cfs
 lab start "$client"

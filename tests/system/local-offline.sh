@@ -140,7 +140,7 @@ does 'save("/tmp/last", "closed")'
 lab cut node1
 tell 'open("/tmp/last").read()'
 eventually 60 "the job waits" waits
-eventually 60 "node1 is removed" on node2 cfs remove node1
+eventually 60 "node1 is removed" on node2 cfs node remove node1
 must_be "the answer" "$(answer)" closed
 gives 'open("/tmp/dir/closed").read()' closed
 gives 'os.pread(big.fileno(), 1, 50 << 20)' EIO

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
 # What a moved job cannot share with the processes at home gives a warning, and only when such a
-# process exists. cfs drain objects to jobs whose local files would not outlive a reboot.
+# process exists. cfs node drain objects to jobs whose local files would not outlive a reboot.
 # shellcheck disable=SC2016 # for the nodes' shells
 . "$(dirname "$0")/../lib/functions.sh"
 . "$CFS_SRCDIR/tests/lib/driven.sh"
@@ -142,14 +142,14 @@ eventually 30 "the job runs" on node1 pgrep -fx 'sleep 1001' >/dev/null
 on node1 pkill -u 1234 -f 'python3|sleep 1000'
 on node1 sh -c 'mkdir -p /var/lib/cfs/tmp-files; mount -t tmpfs -o size=8m store /var/lib/cfs/tmp-files'
 on node1 "${ann[@]}" fallocate -l 5M large
-said=$(on node1 cfs drain --processes node1 2>&1) && fail "the drain has succeeded"
+said=$(on node1 cfs node drain --processes node1 2>&1) && fail "the drain has succeeded"
 has_said "and the node can save 4 MiB"
-must_fail "and the node can save 4 MiB" on node2 cfs drain --processes node1
+must_fail "and the node can save 4 MiB" on node2 cfs node drain --processes node1
 on node1 rm /tmp/large
-on node1 cfs drain --processes node1
+on node1 cfs node drain --processes node1
 
 step "and to a job that works on copies"
-on node1 cfs drain --undo node1
+on node1 cfs node drain --undo node1
 on node1 sh -c 'cd /cluster; setsid -f sleep 1002 </dev/null >/dev/null 2>&1'
 eventually 30 "the process runs" on node1 pgrep -fx 'sleep 1002' >/dev/null
 pid=$(running node1 -fx 'sleep 1002')
@@ -157,6 +157,6 @@ on node1 cfs checkpoint "$pid" /cluster/saved
 on node1 kill "$pid"
 on node1 sh -c 'setsid -f cfs restart /cluster/saved </dev/null >/dev/null 2>&1'
 eventually 30 "it runs again" on node1 pgrep -fx 'sleep 1002' >/dev/null
-is_objected() { [[ $(on node1 cfs drain --processes --dry-run node1 2>&1) == *"overlay (/tmp)"* ]]; }
+is_objected() { [[ $(on node1 cfs node drain --processes --dry-run node1 2>&1) == *"overlay (/tmp)"* ]]; }
 eventually 30 "the dry run names it" is_objected
-must_fail "overlay (/tmp)" on node1 cfs drain --processes node1
+must_fail "overlay (/tmp)" on node1 cfs node drain --processes node1

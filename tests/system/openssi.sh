@@ -111,7 +111,7 @@ eventually 30 "node3 is down" matches "cluster -v 3" "3: DOWN"
 prints cluster "1|2"
 prints "onall true 2>&1; echo \$?" "(node 1)|(node 2)|onall: skipped node3, which is DOWN|0"
 prints "loads -n 3; echo \$?" "3: down|1"
-root "cfs drain --no-wait node1"
+root "cfs node drain --no-wait node1"
 eventually 10 "node2 is the only choice" matches fastnode 2
 prints "fast uname -n" node2
 matches "cfs top" '.*\|node1 +drained .*\|node2 +up [^|]* [0-9]+\.[0-9]{2} .*' ||

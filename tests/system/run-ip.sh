@@ -107,5 +107,5 @@ eventually 10 "the job runs" is_held_on 10.99.0.100 node3
 lab cut node3
 eventually 30 "node3 is down" is_state node3 DOWN
 is_held_on 10.99.0.100 node3 || fail "the address of a job on a node that is down was freed"
-eventually 30 "node3 is removed" on node1 cfs remove node3
+eventually 30 "node3 is removed" on node1 cfs node remove node3
 run --ip 10.99.0.100 true

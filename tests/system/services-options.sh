@@ -112,16 +112,16 @@ drain()
 	local director others drain
 	director=$(shown web director)
 	mapfile -t others < <(printf '%s\n' "${nodes[@]}" | grep -vx "$director")
-	must_fail "still has" on node1 cfs drain "$director" --deadline 8
+	must_fail "still has" on node1 cfs node drain "$director" --deadline 8
 	eventually 2 "another node directs" has_director_but web "$director"
 	shows web "on['$director']['state']" draining
 	must_reach "${others[*]}" tcp "$vip" 80 40
 	connections_go_on
-	on node1 cfs drain "$director" &
+	on node1 cfs node drain "$director" &
 	drain=$!
 	stop_holding
 	wait "$drain"
-	on node1 cfs drain --undo "$director"
+	on node1 cfs node drain --undo "$director"
 }
 
 # Leaves dead connections on node3, for which a later drain would wait.

@@ -94,14 +94,14 @@ on node3 tee /etc/systemd/system/rival.service >/dev/null <<-'END'
 	WantedBy=multi-user.target
 END
 on node3 systemctl enable --quiet rival
-on node3 cfs drain --processes node3 >/dev/null
+on node3 cfs node drain --processes node3 >/dev/null
 power_off 10 node3
 roots boot node3
 eventually 10 "the service has run" on node3 test -s /var/tmp/rival
 must_be "the exit status of the rival's flock" "$(on node3 cat /var/tmp/rival)" 1
 on node1 touch /cluster/unlock
 eventually 20 "the job releases its lock" on node3 flock -n /var/tmp/lock true
-on node3 cfs drain --undo node3 >/dev/null
+on node3 cfs node drain --undo node3 >/dev/null
 eventually 30 "three replicas after the drain" copies_in_sync node1 3
 
 step "add an external filesystem, and a mount made by hand"

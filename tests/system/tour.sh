@@ -485,10 +485,10 @@ step_drain()
 {
 	in_background node1 "cfs run --node node3 sh -c 'echo started; until test -e drained; do sleep 1; done; hostname'"
 	eventually 30 "the job runs" file_has background.log started
-	on node1 cfs drain node3 --processes >"$work/drain" 2>&1 || fail "cfs drain: $(cat "$work/drain")"
+	on node1 cfs node drain node3 --processes >"$work/drain" 2>&1 || fail "cfs node drain: $(cat "$work/drain")"
 	on node1 touch /cluster/drained
 	eventually 30 "the job ends elsewhere" file_has background.log 'node[12]'
-	tell "cfs drain --processes emptied node3, and its job finished on another node."
+	tell "cfs node drain --processes emptied node3, and its job finished on another node."
 }
 
 main()

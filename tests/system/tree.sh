@@ -65,7 +65,7 @@ on node35 cfs fs move new node26
 eventually 10 "node26 serves" serves node26 new
 must_be "the moved file" "$(on node20 cat /cluster/new/file)" new
 
-on node4 cfs drain node27
+on node4 cfs node drain node27
 on node4 cfs status | grep "; 1 drained" || fail "the summary hides the drained node"
 
 step "a service on a node of the tree"
@@ -101,7 +101,7 @@ step "removed nodes are refused, and the rest is a small cluster"
 for node in node{28..32}; do lab cut "$node"; done
 for node in node{28..31}; do
 	eventually 15 "$node is down" is_state "$node" DOWN
-	on node4 cfs remove "$node"
+	on node4 cfs node remove "$node"
 done
 for node in node{28..32}; do lab heal "$node"; done
 knows_removal() { lab log node28 | grep "was removed from the cluster" >/dev/null; }

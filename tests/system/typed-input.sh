@@ -36,7 +36,7 @@ must_say "for 30m" on node1 cfs quota grace 30min
 must_say "of files may be exceeded for 2d" on node1 cfs quota grace --files 2d 12h
 must_say "10 MiB a second" on node1 cfs fs set root rate=10 MiB
 must_say "20 MiB a second" on node1 cfs fs set root "rate=20 MiB a second"
-on node1 cfs drain --undo --deadline 1h 30m NODE2
+on node1 cfs node drain --undo --deadline 1h 30m NODE2
 write 'User 1001 - 2 GiB - 1k\r\n' cluster/cfs/root/quota
 must_say "user 1001 0 2147483648 0 1000 " on node1 cat /cluster/proc/cluster/cfs/root/quota
 

@@ -43,7 +43,7 @@ for node in node1 node2 node3; do
 	[[ $node == "$away" ]] || on "$node" sh -c 'cfsd 2>/tmp/cfsd.log'
 done
 all_say root "it waits for $away, which is down and whose replica may have changes"
-prints "cfs fs give-up $away" status || fail "no remedy: $(on node2 cfs status)"
+prints "cfs node remove --give-up $away" status || fail "no remedy: $(on node2 cfs status)"
 lab start "$away"
 eventually 60 "all are served in the end" unserved_are ""
 on node2 cfs status

@@ -75,7 +75,7 @@ must_say "node2 is already a node"
 must_be "daemons and mounts" "$(daemons node2)" "$before"
 must_fail "--name cannot change" on node2 cfs up --name other
 must_fail "not an address of this machine" on node2 cfs up --address 10.99.0.22
-must_fail "cfs fs witness node2" on node2 cfs up --witness
+must_fail "cfs node set node2 use=witness" on node2 cfs up --witness
 
 step "it repairs the daemon, the fstab line and a mount that has lost its daemon"
 lab kill node2 cfsd cfs-migrated
@@ -103,7 +103,7 @@ on node4 test -d /var/lib/cfs/cluster -a -d /var/lib/cfs/fs
 step "a removed node is told so, and joins again once it is empty"
 lab kill node3
 eventually 20 "the witness is down" is_state third DOWN
-on node1 cfs remove third
+on node1 cfs node remove third
 token=$(on node1 cfs token)
 must_fail "was removed" on node3 cfs up "$token"
 on node3 find /var/lib/cfs -mindepth 1 -delete

@@ -158,6 +158,6 @@ eventually 30 "QEMU has loaded the state" is_stopped
 lab crash node3
 on node2 kill -CONT "$daemon"
 eventually 30 "node3 is down" is_state node3 DOWN
-eventually 30 "node3 is removed" on node1 cfs remove node3
+eventually 30 "node3 is removed" on node1 cfs node remove node3
 eventually 30 "no QEMU is left" qemus_are ""
 must_be "the disk" "$(sum)" "$before"

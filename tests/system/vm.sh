@@ -108,7 +108,7 @@ eventually 30 "the guest repeats its last step" grep -qx "$last" "$work/console"
 ! grep -qx B "$work/console" || fail "the guest has booted"
 
 step "a drain moves it"
-on node1 cfs drain --processes node3
+on node1 cfs node drain --processes node3
 NODES=node3 eventually 5 "it has left" qemus_are ""
 guest_goes_on
 power_off

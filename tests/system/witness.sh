@@ -34,7 +34,7 @@ on node3 sh -c 'mkdir /run/soft && mount -t fuse.cfs -o soft,timeo=5 cfs /run/so
 from=$SECONDS
 must_fail "Input/output error" on node3 cat /run/soft/f
 time_bound "seconds until a soft mount with timeo=5 gives up" $((SECONDS - from)) 8
-must_fail "cfs fs give-up" on node1 cfs remove node2
+must_fail "cfs node remove --give-up" on node1 cfs remove node2
 must_fail "ALL changes since that replica fell behind are LOST" on node1 cfs fs give-up node2
 on node1 cfs fs give-up node2 --yes
 must_be "the file" "$(on node3 cat /cluster/f)" old

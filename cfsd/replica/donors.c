@@ -92,11 +92,12 @@ static void finish(void *ctx, int status)
 	hang_up(d);
 	v->donors = NULL;
 	if (status == -EHOSTDOWN && v->donations.awaited != d->absent)
-		log_error("fs",
-			  "%s: this replica has lost metadata that the replica on %s may have, so "
-			  "it is not served. Start that node, or run 'cfs node remove --give-up %s'",
-			  v->name, file_service_node(v->svc, d->absent),
-			  file_service_node(v->svc, d->absent));
+		log_error(
+			"fs",
+			"%s: this replica has lost metadata that the replica on %s may have, so "
+			"it is not served. Start that node, or run 'cfs node remove --give-up %s'",
+			v->name, file_service_node(v->svc, d->absent),
+			file_service_node(v->svc, d->absent));
 	v->donations.awaited = d->absent;
 	d->done(d->ctx, d->is_aborted ? -ECANCELED : status);
 	free(d);

@@ -35,10 +35,10 @@ static int move_to(const struct drain *d, uint32_t pid, const char *target, cons
 	sock = order_ask(&conf, answer);
 	cleanup_close_p(&sock);
 	if (move_wait_was_interrupted()) {
-		print_error(
-			"cfs node drain: interrupted: the other processes stay on %s, and its replicas "
-			"continue to leave\n",
-			d->node.name);
+		print_error("cfs node drain: interrupted: the other processes stay on %s, and its "
+			    "replicas "
+			    "continue to leave\n",
+			    d->node.name);
 		move_wait_exit_interrupted();
 	}
 	return answer->error;

@@ -72,8 +72,8 @@ static size_t set_depends(const struct drain *d, json_t *process, const struct w
 
 static void note_unchecked(struct drain *d, const struct config_node *node, int error)
 {
-	print_error("cfs node drain: warning: cannot check the processes on %s: %s: %s\n", node->name,
-		    error == -ENOSYS ? "its CFS is too old" : wire_error_text(error),
+	print_error("cfs node drain: warning: cannot check the processes on %s: %s: %s\n",
+		    node->name, error == -ENOSYS ? "its CFS is too old" : wire_error_text(error),
 		    error == -ENOSYS ? "upgrade it first" : "repeat the drain when it answers");
 	json_array_append_new(d->unchecked, json_string(node->name));
 	d->lacks_dependents |= node->id != d->node.id;
@@ -83,10 +83,10 @@ static void note_unchecked(struct drain *d, const struct config_node *node, int 
 static void note_down(struct drain *d, const struct config_node *node)
 {
 	if (d->takes_processes)
-		print_error(
-			"cfs node drain: warning: cannot check the processes on %s: it is down. If the "
-			"machine runs, so may its jobs: start cfsd there\n",
-			node->name);
+		print_error("cfs node drain: warning: cannot check the processes on %s: it is "
+			    "down. If the "
+			    "machine runs, so may its jobs: start cfsd there\n",
+			    node->name);
 	json_array_append_new(d->unchecked, json_string(node->name));
 }
 
@@ -328,9 +328,10 @@ static void check_tmp_room(struct drain *d)
 		return;
 	r = uids ? ask(d, &d->node, MSG_tmp_room, &req, &rep) : -ENOMEM;
 	if (r == -ENOSYS)
-		print_error("cfs node drain: warning: the CFS on %s is too old to save the jobs' files "
-			    "in /tmp over a reboot: upgrade it first\n",
-			    d->node.name);
+		print_error(
+			"cfs node drain: warning: the CFS on %s is too old to save the jobs' files "
+			"in /tmp over a reboot: upgrade it first\n",
+			d->node.name);
 	else if (r)
 		note_unchecked(d, &d->node, r);
 	d->lacks_list |= r && r != -ENOSYS;

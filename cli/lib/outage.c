@@ -70,7 +70,8 @@ static void explain_away(const struct config *c, const struct config_fs *fs, con
 		loss = "continues with an older replica, if there is one, and loses all later "
 		       "changes";
 	}
-	SAY(o->remedy, "Start cfsd on %s. %sIf that node is gone for good, cfs node remove --give-up %s %s.",
+	SAY(o->remedy,
+	    "Start cfsd on %s. %sIf that node is gone for good, cfs node remove --give-up %s %s.",
 	    away,
 	    2 * nr_up > fs->nr_in_sync ? "After a power loss the wait ends in a minute. " : "",
 	    away, loss);

@@ -132,10 +132,11 @@ int services_wait_drained(struct cli_node *n, uint32_t node, uint64_t deadline_m
 		    (!left.serves || now_ms >= began_ms + COUNT_MS))
 			break;
 		if (deadline_ms && now_ms >= deadline_ms && (left.connections || left.directs)) {
-			print_error("cfs node drain: the deadline has passed, and %s still has %llu "
-				    "connections "
-				    "of services. It gets no new ones: see cfs service show\n",
-				    self->name, (unsigned long long)left.connections);
+			print_error(
+				"cfs node drain: the deadline has passed, and %s still has %llu "
+				"connections "
+				"of services. It gets no new ones: see cfs service show\n",
+				self->name, (unsigned long long)left.connections);
 			return -ETIMEDOUT;
 		}
 		if (left.connections && now_ms >= tell_ms) {

@@ -143,15 +143,20 @@ static time_t last_change(const struct store *store)
 int replica_examine(const char *verb, const char *state_dir, uint32_t fs,
 		    struct replica_age *ret_age)
 {
-	struct store_readonly replica;
 	char dir[PATH_MAX];
-	int r;
+	int r = replica_dir(verb, state_dir, fs, dir);
 
 	*ret_age = (struct replica_age){ 0 };
-	r = replica_dir(verb, state_dir, fs, dir);
 	if (r < 0)
 		return r == -ENODATA ? REPLICA_ABSENT : r;
-	r = store_readonly_open(dir, STORE_AS_IS, &replica);
+	return replica_examine_dir(verb, dir, ret_age);
+}
+
+int replica_examine_dir(const char *verb, const char *dir, struct replica_age *ret_age)
+{
+	struct store_readonly replica;
+	int r = store_readonly_open(dir, STORE_AS_IS, &replica);
+
 	if (r == -ENODATA)
 		return REPLICA_ABSENT;
 	if (r == -EIO || r == -EBADMSG)

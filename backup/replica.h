@@ -39,6 +39,8 @@ int replica_dir(const char *verb, const char *state_dir, uint32_t fs, char ret_d
 /* An enum replica_state, or -errno with the reason on stderr. */
 int replica_examine(const char *verb, const char *state_dir, uint32_t fs,
 		    struct replica_age *ret_age);
+/* The same for the replica in DIR. RET_AGE stays as it is if that has no age. */
+int replica_examine_dir(const char *verb, const char *dir, struct replica_age *ret_age);
 /* Opens the replica of FS to read it, with a repair if need be. 0 or -errno. */
 int replica_open(const char *verb, const char *state_dir, uint32_t fs,
 		 struct store_readonly *ret_replica);

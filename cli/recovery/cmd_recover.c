@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "backup/collect.h"
 #include "cli/lib/args.h"
 #include "cli/lib/ask.h"
 #include "cli/lib/cmd.h"
@@ -21,18 +22,29 @@
 
 /* Long, because a slow node must not be taken for a lost one. */
 enum { ANSWER_MS = 3000 };
-enum { OPT_ADDRESS = 0x100 };
+enum { OPT_ADDRESS = 0x100, OPT_COLLECT };
 
 struct recover_args {
 	bool yes, dry_run;
 	const char *address;
+	const char **dirs; /* of --collect; ends in NULL */
+	size_t nr_dirs;
 };
 
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
-	if (key == ARGP_KEY_ARG)
+	struct recover_args *args = state->input;
+
+	if (key == OPT_COLLECT)
+		args->dirs[args->nr_dirs++] = arg;
+	else if (key == ARGP_KEY_ARG)
 		usage_error(state, "unexpected argument %s: run cfs recover on the survivor", arg);
-	return ARGP_ERR_UNKNOWN;
+	else if (key == ARGP_KEY_END && args->nr_dirs && (args->yes || args->dry_run))
+		argp_error(state, "--collect only copies replicas and shows the plan: leave out "
+				  "--yes and --dry-run");
+	else
+		return ARGP_ERR_UNKNOWN;
+	return 0;
 }
 
 /* ---- is the quorum really gone? ---- */
@@ -106,9 +118,10 @@ static bool quorum_is_gone(struct recover_plan *plan)
 	}
 	if (2 * nr_left <= nr_voters)
 		return !is_refused(&plan->node);
-	print_error("cfs recover: cluster %s still has %zu of %zu voters, which is a quorum, and "
-		    "needs no recovery: start cfsd here, and remove lost nodes with cfs node remove\n",
-		    c->name, nr_left, nr_voters);
+	print_error(
+		"cfs recover: cluster %s still has %zu of %zu voters, which is a quorum, and "
+		"needs no recovery: start cfsd here, and remove lost nodes with cfs node remove\n",
+		c->name, nr_left, nr_voters);
 	return false;
 }
 
@@ -241,8 +254,9 @@ static int recover(struct recover_plan *plan, const struct recover_args *args)
 	const char *state_dir = plan->node.state_dir;
 	int r;
 
-	if (read_state(plan) < 0 || !quorum_is_gone(plan) || make_plan(plan) < 0 ||
-	    set_address(plan, args->address) < 0)
+	if (read_state(plan) < 0 || !quorum_is_gone(plan) ||
+	    (args->nr_dirs && collect_replicas(state_dir, plan->node.config, args->dirs) < 0) ||
+	    make_plan(plan) < 0 || set_address(plan, args->address) < 0)
 		return 1;
 	recover_plan_print(plan);
 	fflush(stdout);
@@ -268,24 +282,31 @@ static int recover(struct recover_plan *plan, const struct recover_args *args)
 
 int cmd_recover(int argc, char **argv)
 {
-	struct recover_args args = { 0 };
+	_cleanup_free_ const char **dirs = calloc((size_t)argc, sizeof(*dirs));
+	struct recover_args args = { .dirs = dirs };
 	const struct cli_option options[] = {
 		{ "dry-run", 'n', NULL, 0, "only say what would be lost", .flag = &args.dry_run },
 		{ "yes", 'y', NULL, 0, "do not ask for confirmation", .flag = &args.yes },
 		{ "address", OPT_ADDRESS, "HOST[:PORT]", 0, "give this node another address",
 		  .text = &args.address },
+		{ "collect", OPT_COLLECT, "DIR", 0,
+		  "copy the replicas that this node lacks from other nodes' files below DIR, and "
+		  "say what would still be lost" },
 		{ 0 },
 	};
 	struct recover_plan plan = { 0 };
 	const char *state_dir;
 	int status;
 
+	if (!dirs)
+		abort();
 	cli_parse(argc, argv, options, parse,
 		  "Makes this node the only node of its cluster, after half or more of the voters "
 		  "are lost for good. Stop cfsd first.\v"
 		  "Says what each filesystem may lose, and asks. All other nodes are removed for "
 		  "good.",
-		  NULL);
+		  &args);
+	args.dry_run |= args.nr_dirs > 0;
 	state_dir = state_dir_choose(NULL);
 	/* A missing disk would look like lost replicas. */
 	if (cli_check_disks("recover") < 0)

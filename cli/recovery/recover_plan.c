@@ -169,10 +169,10 @@ static void print_volumes(const struct recover_plan *plan)
 		putchar('\n');
 	}
 	if (nr)
-		printf("What is not here is LOST. To keep it, first stop cfsd on such a node, and "
-		       "copy that directory\n"
-		       "from its state directory or disk to %s/fs.\n",
-		       plan->node.state_dir);
+		printf("What is not here is LOST. To keep it, first stop cfsd on such a node, copy "
+		       "its state directory\n"
+		       "and its disks into a directory here, and run cfs recover --collect "
+		       "DIR.\n");
 }
 
 static void print_tiers(const struct config *c)

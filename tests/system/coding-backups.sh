@@ -11,8 +11,7 @@ exec </dev/null
 trap lab_cleanup EXIT
 
 nodes=(node1 node2 node3 node4)
-copy_state() { on "$1" tar -C /var/lib/cfs --sparse -c fs | on node1 sh -ec 'mkdir "/tmp/$0"; tar -C "/tmp/$0" -x' "$1"; }
-copy_volumes() { on node1 sh -ec 'cd "/tmp/$0/fs"; for id in 1000*; do [ -e "/var/lib/cfs/fs/$id" ] || cp -a "$id" /var/lib/cfs/fs; done' "$1"; }
+copy_state() { on "$1" tar -C /var/lib/cfs --sparse -c fs node | on node1 sh -ec 'mkdir "/tmp/$0"; tar -C "/tmp/$0" -x' "$1"; }
 exported_sums() { on node1 sh -ec 'rm -rf /tmp/x; mkdir /tmp/x; tar -C /tmp/x -xf /tmp/a.tar 2>/dev/null; cd /tmp/x/d; find . -type f -exec md5sum {} + | sort -k 2'; }
 
 lab up 4 --disk ext4:500m
@@ -53,12 +52,20 @@ must_contain "$plan" "LACKS A PART: d/f5000"
 shown=$(on node1 python3 -c 'import pty; pty.spawn(["cfs", "recover", "--dry-run"])')
 must_be "the files on a terminal" "$(grep -c "LACKS A PART" <<<"$shown")" 20
 must_contain "$shown" "and $(($(grep -c "LACKS A PART" <<<"$plan") - 20)) more"
-# The manual's recipe takes the word behind this text for a node's name.
+# Scripts written for version 0.4.0 take the word behind this text for a node's name.
 must_contain "$plan" "absent here; it was in sync on node4 "
-copy_volumes node4
+must_fail "has no state directory" on node1 cfs recover --collect /tmp/x
+must_fail "was not copied" on node1 prlimit --fsize=1000000 cfs recover --collect /tmp/node4
+must_contain "$(on node1 cfs recover --dry-run)" "LACKS A PART: d/f5000"
+plan=$(on node1 cfs recover --collect /tmp/node4)
+[[ $plan == Copying* && $plan != *LACKS* ]] || fail "$plan"
 plan=$(on node1 cfs recover --yes)
 [[ $plan != *LACKS* ]] || fail "$plan"
+must_fail "the time of --wait is over" on node1 cfs status --wait=1s
+on node1 cfs status --wait=5min >/dev/null &
+waiter=$!
 lab start node1
+wait $waiter
 eventually 120 "the files can be read" sums_of node1 home/d >/dev/null
 must_have_sums node1 home/d "$sums"
 must_be "the lost files" "$(cfs fs lost-files home)" ""

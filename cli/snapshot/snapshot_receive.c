@@ -6,6 +6,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -122,7 +123,8 @@ static int check_base(struct reception *rc, const struct stream_record *begin)
 		r = fs_call_list(&l->calls, SNAPSHOT_LIVE, INODE_ROOT, stop_listing, NULL);
 	if (r < 0)
 		return link_explain(l, "", r);
-	rc->is_empty = !base && !r;
+	/* What a killed receive of a whole stream has left needs no protection. */
+	rc->is_empty = !base && (!r || (t->mode == SNAPSHOT_RESTORING && !at));
 	if (rc->is_empty || (t->mode != SNAPSHOT_WRITABLE && at == base))
 		return 0;
 	rc->rs.keeps_files = t->mode == SNAPSHOT_WRITABLE;
@@ -435,6 +437,8 @@ int snapshot_receive(struct link *l, const struct snapshot_args *a)
 			      "the stream comes on standard input: pipe cfs snapshot send into it");
 	if (!fstat(STDIN_FILENO, &st) && S_ISREG(st.st_mode))
 		rc.start = ftello(stdin);
+	/* When ssh breaks, the message about the cut stream must not prevent the rollback. */
+	signal(SIGPIPE, SIG_IGN);
 	status = receive(&rc);
 	stream_release(&rc.in);
 	free(rc.former);

@@ -90,6 +90,7 @@ nav:
       - Process pairs: design/pairs.md
       - Undo logs: design/undo.md
       - Snapshots: design/snapshots.md
+      - Backups: design/backups.md
       - Several disks: design/disks.md
       - Spreading and tiers: design/spreading.md
       - Classes, packing and coding: design/coding.md

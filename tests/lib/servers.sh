@@ -20,6 +20,19 @@ with_servers=(env
 
 path_of() { "${with_servers[@]}" sh -c 'command -v "$0"' "$1"; } # PROGRAM
 
+start_sshd() # NODE PROGRAM AUTHORIZED-KEYS: on port 2222
+{
+	local part path options=()
+	for part in Session Auth; do
+		path=${2%/sbin/sshd}/lib/openssh/sshd-${part,}
+		[[ ! -e $path ]] || options+=(-o "Sshd${part}Path=$path")
+	done
+	on "$1" sh -ec 'mkdir /run/sshd; ssh-keygen -q -t ed25519 -N "" -f /run/host-key
+		getent passwd sshd >/dev/null || useradd --system sshd'
+	on "$1" "${with_servers[@]}" "$2" -f /dev/null -p 2222 -h /run/host-key -o PidFile=none \
+		-o "AuthorizedKeysFile=$3" -o StrictModes=no "${options[@]}"
+}
+
 # PostgreSQL does not run as root, and sshd needs a user who has a name and a shell.
 add_ordinary_user() # NODE...
 {

@@ -14,7 +14,7 @@ set -o pipefail
 layers='
 cli: backup cfsd fuse procfs-cluster migrate vip shm fs cluster wire common
 	cli
-	cli/up cli/top cli/openssi cli/node cli/complete
+	cli/backup cli/up cli/top cli/openssi cli/node cli/complete
 	cli/monitor cli/notify
 	cli/fs
 	cli/quota cli/job cli/snapshot

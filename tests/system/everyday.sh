@@ -14,24 +14,13 @@ missing=$("${with_servers[@]}" "${driver[@]}" --missing "$@")
 [[ -z $missing ]] || skip "needs $missing (./install-deps --programs)"
 trap lab_cleanup EXIT
 
-start_sshd() # PROGRAM
-{
-	local part path options=()
-	for part in Session Auth; do
-		path=${1%/sbin/sshd}/lib/openssh/sshd-${part,}
-		[[ ! -e $path ]] || options+=(-o "Sshd${part}Path=$path")
-	done
-	on node3 "${as_ordinary_user[@]}" ssh-keygen -q -t ed25519 -N '' -f /cluster/shared/user
-	on node3 sh -ec 'mkdir /run/sshd; ssh-keygen -q -t ed25519 -N "" -f /run/host-key
-		getent passwd sshd >/dev/null || useradd --system sshd'
-	on node3 "${with_servers[@]}" "$1" -f /dev/null -p 2222 -h /run/host-key -o PidFile=none \
-		-o AuthorizedKeysFile=/cluster/shared/user.pub -o StrictModes=no "${options[@]}"
-}
-
 lab up 3
 add_ordinary_user node1 node2 node3
 on node1 install -d -o cfs-user /cluster/shared
 # A booting machine makes this directory.
 for node in node1 node2; do on "$node" install -d -m 777 -g utmp /run/screen; done
-if sshd=$(path_of sshd); then start_sshd "$sshd"; fi
+if sshd=$(path_of sshd); then
+	on node3 "${as_ordinary_user[@]}" ssh-keygen -q -t ed25519 -N '' -f /cluster/shared/user
+	start_sshd node3 "$sshd" /cluster/shared/user.pub
+fi
 ON_LIMIT=3000 on node1 "${as_ordinary_user[@]}" "${driver[@]}" "$@" </dev/null

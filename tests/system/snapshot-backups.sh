@@ -30,10 +30,10 @@ must_be "what restic reads" "$(in_home '../in-snapshot restic backup --json . | 
 must_be "what borg reads" "$(in_home '../in-snapshot borg create --list /tmp/borg::two . 2>&1 | sed -n "s/^[AM] //p"')" edited
 must_be "what tar reads" "$(in_home 'sh -e ../tar-home /tmp/two.tar; tar -tf /tmp/two.tar | grep -v /$')" ./edited
 
-step "after the switch, the nightly job fails and removes nothing"
-before=$(on node1 cfs snapshot list --no-space)
-! on node1 sh -e /cluster/send-home || fail "it has sent into a writable copy"
-must_be "the snapshots that were sent" "$(on node1 cfs snapshot list --no-space | grep ^sent-)" "$(grep ^sent- <<<"$before")"
+step "a copy that was made writable takes no more streams"
+on node1 cfs snapshot writable copy
+on node1 cfs snapshot create home wed
+must_fail "it is writable" on node1 sh -c 'cfs snapshot send home wed --since tue | cfs snapshot receive copy'
 
 step "Samba shows previous versions"
 {

@@ -40,6 +40,7 @@ nav:
       - Cluster addresses: services.md
       - OpenSSI's commands: openssi.md
       - Guarantees: guarantees.md
+      - Differences from a local disk: local-disk.md
       - Limits: limits.md
   - Administration:
       - Installation: install.md

@@ -91,7 +91,7 @@ def editor(name, add_and_save, saved, leave, question=None):
 
 editor("vim", "Go%s\x1b:w\r", "written", ":q\r")
 editor("nvim", "Go%s\x1b:w\r", "written", ":q\r")
-# A moved file has another device number (docs/limits.md), which nano takes for a change.
+# A moved file has another device number (man/cfs-move.7), which nano takes for a change.
 editor("nano", "\x1b/%s\x13", "Wrote", "\x18", question="continue saving")
 editor("emacs", "\x1b>%s\r\x18\x13", "Wrote", "\x18\x03")
 

@@ -9,7 +9,7 @@
  * One exception is the kernel's: to programs of the same machine a change shows at some moment of its system call, which need not
  * be the moment at which other machines see it. Pages have new data before the daemon, attributes after the server.
  * And while it changes a file, a kernel takes no news of that file's size and pages: its readers may find an old end, and pages as
- * they were when the change began (docs/limits.md).
+ * they were when the change began (docs/design/coherence.md).
  */
 #include <errno.h>
 #include <sys/param.h>
@@ -57,7 +57,7 @@ static bool fits_lost_inode(const struct history *h, size_t place, const struct 
 
 /*
  * Another machine's create has cost the open its only retry. That machine removed the file too, and the open was held up for longer than
- * a removed inode stays (docs/limits.md).
+ * a removed inode stays (docs/design/coherence.md).
  */
 static bool fits_overtaken_open(const struct history *h, size_t place, const struct call *c)
 {

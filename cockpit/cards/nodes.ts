@@ -86,7 +86,7 @@ function figures(name: string, status: Status) {
 function drainButton({ name, use }: Member) {
 	if (use !== "drained") return button("Drain", name, () => openDrain(name));
 	return button("Undrain", name, () =>
-		act(`undrain ${name}`, ["drain", "--undo", "--no-wait", "--", name]),
+		act(`undrain ${name}`, ["node", "drain", "--undo", "--no-wait", "--", name]),
 	);
 }
 

@@ -88,6 +88,7 @@ class DrainDialog implements Dialog {
 		const args = [this.scope, "--", this.node].filter(Boolean);
 		if (attempt.isDry) {
 			const { ok, value, message } = await ask<DrainCheck>([
+				"node",
 				"drain",
 				"--dry-run",
 				"--json",
@@ -104,7 +105,7 @@ class DrainDialog implements Dialog {
 			attempt.output += text;
 			redraw();
 		};
-		const { ok, message } = await run(["drain", ...args], append, { err: "out" }).ended;
+		const { ok, message } = await run(["node", "drain", ...args], append, { err: "out" }).ended;
 		attempt.ok = ok;
 		append(attempt.output ? "" : message);
 		reportIfClosed(this, [this.verdict(), h("pre", { tabindex: 0 }, attempt.output)]);

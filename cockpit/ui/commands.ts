@@ -7,7 +7,8 @@ const COPIED_MS = 2000;
 const ICONS = { copy: "M5.5 5.5h8v8h-8zM2.5 10.5v-8h8", done: "M2.5 8.5l4 4l7-9" };
 
 const VERBS = `up node token key init join drain remove leave upgrade recover disk status top doctor
-	events fs tier quota snapshot scrub sync export import run job migrate balance ip service notify`;
+	events fs tier quota snapshot scrub sync export import backup run job migrate balance ip service
+	notify`;
 /** The messages of cfs do not mark their commands. One ends at punctuation, or at such a word. */
 const PROSE = `a about after afterwards again an and are as at attaches before brings but by can cannot
 	changes does empties ends first for from gives has here if in instead into is it keeps lists makes
@@ -17,7 +18,7 @@ const anyOf = (words: string) => words.split(/\s+/).join("|");
 const END = "(?=[.,;:)]*(?:\\s|$))";
 const ARGUMENT = ` (?!(?:${anyOf(PROSE)})${END})[\\w./=@+:-]*[\\w/-]${END}`;
 /** "cfs job: " only says who speaks. */
-const COMMAND = new RegExp(`\\b(cfs (?:${anyOf(VERBS)})(?!:)${END}(?:${ARGUMENT})*)`);
+const COMMAND = new RegExp(`\\b(cfs (?:${anyOf(VERBS)})(?!:| drain:)${END}(?:${ARGUMENT})*)`);
 
 let copied: string | undefined;
 

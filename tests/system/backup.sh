@@ -41,7 +41,7 @@ job_is() { [[ $(on "$1" cfs job show "$2" --json | jq -r .state) == "$3" ]]; } #
 # All that a restore must keep of the files below DIRECTORY.
 describe() # NODE DIRECTORY
 {
-	on "$1" env -C "$2" sh -c 'find . \( -name .jobs -o -name proc -o -name busy \) -prune -o \
+	on "$1" env -C "$2" sh -c 'find . \( -name .jobs -o -name proc -o -name busy -o -name outside \) -prune -o \
 		-type f -printf "%p %m %U %n %T@ " -exec cksum {} \; -exec getfattr -d {} \; -o -printf "%p %y %m %U %l\n" | sort'
 }
 settings() # NODE
@@ -56,7 +56,7 @@ settings() # NODE
 	on "$1" cfs service list --json | jq -c '.. | objects | select(has("port")) | [.name, .address, .port]'
 	on "$1" cfs fs rebuild-after
 	on "$1" cfs balance status --json | jq -c .programs
-	for job in web nightly stopped; do on "$1" cfs job show $job --file; done
+	for job in web nightly stopped nobody/theirs; do on "$1" cfs job show $job --file; done
 }
 # A remote shell that passes only the first megabyte of each stream, and then runs COMMAND.
 breaking_rsh() # NODE COMMAND
@@ -81,6 +81,7 @@ on node1 bash -e <<-'END' >/dev/null
 	cfs fs create home --at /cluster/home
 	cfs fs create inner --at '/cluster/a b/inner' --copies 1
 	cfs fs create deep --at /cluster/home/deep
+	cfs fs create outside --at /cluster/outside --type shared --source bind:/etc/skel
 	cfs fs set inner ack=copies
 	mkdir home/ann home/busy && head -c 8M /dev/urandom >home/ann/big && chown -R 1500 home/ann
 	echo inner >'a b/inner/file' && echo deep >home/deep/file && chmod 750 home/deep
@@ -99,6 +100,7 @@ on node1 bash -e <<-'END' >/dev/null
 	cfs job add nightly --calendar '2099-01-01 02:00' -- true
 	cfs job add stopped -- sleep 1000000 && cfs job stop stopped
 	cfs job add once --wait -- sh -c 'echo ran >>/cluster/once'
+	setpriv --reuid nobody --regid nogroup --init-groups cfs job add theirs --calendar '2099-01-01 02:00' -- true
 	cfs job add away --nodes node1 --after web -- sleep 1000000
 END
 
@@ -157,7 +159,9 @@ step "later sends have only the changes, and --keep drops old backups"
 on node2 touch /run/stop
 wait $writer
 eventually 30 "the lock is free" on node3 flock -n /cluster/.backups/cfs/.lock true
-said=$(backup node1 send --keep 2)
+on node1 cfs job add backup --dir / --nodes node1 --calendar '2099-01-01 02:00' -- cfs backup send $vault --keep 2 --rsh "$rsh"
+on node1 cfs job restart --wait backup
+said=$(on node1 cfs job logs backup)
 must_be "the streams with changes only" "$(grep -c 'sending the changes since' <<<"$said")" 4
 on node1 cfs snapshot remove home "$(snapshots node1 home)"
 said=$(backup node1 send --keep 2)

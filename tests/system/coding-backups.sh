@@ -61,11 +61,7 @@ plan=$(on node1 cfs recover --collect /tmp/node4)
 [[ $plan == Copying* && $plan != *LACKS* ]] || fail "$plan"
 plan=$(on node1 cfs recover --yes)
 [[ $plan != *LACKS* ]] || fail "$plan"
-must_fail "the time of --wait is over" on node1 cfs status --wait=1s
-on node1 cfs status --wait=5min >/dev/null &
-waiter=$!
 lab start node1
-wait $waiter
 eventually 120 "the files can be read" sums_of node1 home/d >/dev/null
 must_have_sums node1 home/d "$sums"
 must_be "the lost files" "$(cfs fs lost-files home)" ""

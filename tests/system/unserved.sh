@@ -44,6 +44,10 @@ for node in node1 node2 node3; do
 done
 all_say root "it waits for $away, which is down and whose replica may have changes"
 prints "cfs node remove --give-up $away" status || fail "no remedy: $(on node2 cfs status)"
+must_fail "the time of --wait is over" on node2 cfs status --wait=1s
+on node2 cfs status --wait=4min >/dev/null &
+waiter=$!
 lab start "$away"
+wait $waiter
 eventually 60 "all are served in the end" unserved_are ""
 on node2 cfs status

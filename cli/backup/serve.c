@@ -253,7 +253,8 @@ static bool take_lock(struct server *s)
 	if (s->lock >= 0 && !flock(s->lock, LOCK_EX | LOCK_NB))
 		return is_private(s->top);
 	if (errno == EWOULDBLOCK)
-		REFUSE("another cfs backup send is writing the backups %s: wait until it has ended",
+		REFUSE("another cfs backup send is writing the backups %s: wait for it or, if its "
+		       "cluster has died, end the program cfs backup serve there",
 		       s->name);
 	else
 		REFUSE("%s cannot be written: %s", s->dir, strerror(errno));

@@ -5,6 +5,7 @@
 # A send that is interrupted, or meets another, leaves the earlier backups whole.
 # shellcheck disable=SC2016 # for the nodes' shells
 . "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/s3.sh"
 . "$CFS_SRCDIR/tests/lib/servers.sh"
 requires_lab
 for program in python3 jq ssh ssh-keygen setfattr; do requires_program $program; done
@@ -58,7 +59,7 @@ settings() # NODE
 	on "$1" cfs balance status --json | jq -c .programs
 	for job in web nightly stopped nobody/theirs; do on "$1" cfs job show $job --file; done
 }
-# A remote shell that passes only the first megabyte of each stream, and then runs COMMAND.
+# A remote shell that passes on the first megabyte of each stream, and leaves the rest to COMMAND.
 breaking_rsh() # NODE COMMAND
 {
 	on "$1" sh -c 'cat >/run/breaking; chmod +x /run/breaking' <<-END
@@ -104,6 +105,19 @@ on node1 bash -e <<-'END' >/dev/null
 	cfs job add away --nodes node1 --after web -- sleep 1000000
 END
 
+if [[ -x $MINIO ]]; then
+	step "some data is spread, and some is in a tier"
+	minio_start
+	on node1 cfs fs set root spread=on spread-after=1s >/dev/null
+	minio_add_tier cold >/dev/null
+	on node1 dd if=/dev/urandom of=/cluster/cold bs=1M count=8 iflag=fullblock conv=fsync status=none
+	on node1 cfs fs set root cold-after=1s >/dev/null
+	eventually 60 "the data is cold" tier_holds 7 0
+	on node1 cfs fs set root cold-after=30d >/dev/null
+else
+	skip_scene "a backup of data in a tier" "needs MinIO"
+fi
+
 step "bad input"
 must_fail "the host is missing" on node1 cfs backup send
 must_fail "not for this subcommand" backup node1 send --files-only
@@ -116,7 +130,7 @@ must_be "the snapshots after these failures" "$(snapshots node1 root)" ""
 
 step "a first send that is cut leaves no backup"
 breaking_rsh node1 :
-RSH=/run/breaking must_fail "home was not sent" backup node1 send
+RSH=/run/breaking must_fail "was not sent" backup node1 send
 must_be "the backups" "$(backups)" ""
 
 step "a send while a program on another node writes"
@@ -129,11 +143,13 @@ first=$(backups)
 first_files=$(describe node1 /cluster)
 on node3 sh -ec 'cd /cluster/.backups/cfs/home/busy; seq "$(cat last)" | while read -r i; do test "$(cat "$i")" = "$i"; done'
 must_be "the snapshots that stay at home" "$(snapshots node1 root)" "$first"
+! on node3 grep -qi "$(printf first-s3cret | od -An -tx1 | tr -d ' ')" /cluster/.backups/cfs/.catalog ||
+	fail "the backup has the tier's secret"
 must_fail "Permission denied" on node3 setpriv --reuid 1500 --regid 1500 --clear-groups ls /cluster/.backups/cfs
 
 step "a second send is refused while one runs, and a killed one leaves the backup whole"
 on node1 sh -c 'head -c 4M /dev/urandom >/cluster/home/ann/more; mv /cluster/top /cluster/renamed'
-breaking_rsh node1 'case "$*" in *.home*) touch /run/stalled; sleep 200 ;; esac'
+breaking_rsh node1 'case "$*" in *.home*) touch /run/stalled; sleep 200 ;; *) cat ;; esac'
 on node1 setsid -w sh -c 'echo $$ >/run/group; exec cfs backup send "$0" --rsh /run/breaking' $vault &
 sender=$!
 eventually 30 "the send has stalled" on node1 test -e /run/stalled
@@ -172,7 +188,7 @@ must_be "the list from afar" "$(backup node1 list)" "$(on node3 cfs backup list)
 
 step "a restore whose receiver is killed can be repeated"
 start_own_cluster 4 node2
-breaking_rsh node4 'case "$*" in *.home*) touch /run/stalled; sleep 200 ;; esac'
+breaking_rsh node4 'case "$*" in *.home*) touch /run/stalled; sleep 200 ;; *) cat ;; esac'
 on node4 setsid -w sh -c 'echo $$ >/run/group; exec cfs backup restore "$0" --rsh /run/breaking' $vault &
 restorer=$!
 eventually 30 "the restore has stalled" on node4 test -e /run/stalled

@@ -7,7 +7,7 @@
 #include <sys/syscall.h>
 
 #include "common/cleanup.h"
-#include "common/detached_mount.h"
+#include "common/process/detached_mount.h"
 
 /* FUSE_DIRECT_IO_ALLOW_MMAP as a bit of flags2. Older headers lack it. */
 #define MAPS_DIRECT_FILES (1u << 4)

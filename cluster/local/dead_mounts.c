@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
-#include "common/detached_mount.h"
+#include "common/process/detached_mount.h"
 #include "common/dir.h"
 #include "common/file.h"
 #include "common/mounts.h"

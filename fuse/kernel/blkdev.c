@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
-#include "common/detached_mount.h"
+#include "common/process/detached_mount.h"
 #include "common/dir.h"
 #include "common/fault.h"
 #include "common/proc.h"

@@ -19,7 +19,7 @@
 #include <unistd.h>
 
 #include "common/array.h"
-#include "common/detached_mount.h"
+#include "common/process/detached_mount.h"
 #include "common/log.h"
 #include "common/worker.h"
 

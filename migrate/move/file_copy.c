@@ -14,7 +14,7 @@
 #include <utlist.h>
 
 #include "common/cleanup.h"
-#include "common/detached_mount.h"
+#include "common/process/detached_mount.h"
 #include "common/file.h"
 #include "common/proc.h"
 #include "migrate/dump/image_edit.h"

@@ -13,7 +13,7 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
-#include "common/detached_mount.h"
+#include "common/process/detached_mount.h"
 #include "common/file.h"
 #include "common/file_tree.h"
 #include "common/proc.h"

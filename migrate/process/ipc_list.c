@@ -13,7 +13,7 @@
 
 #include "common/array.h"
 #include "common/cleanup.h"
-#include "common/detached_mount.h"
+#include "common/process/detached_mount.h"
 #include "common/proc.h"
 #include "migrate/process/ipc.h"
 

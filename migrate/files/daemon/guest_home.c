@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
-#include "common/detached_mount.h"
+#include "common/process/detached_mount.h"
 #include "common/log.h"
 #include "migrate/guest/context.h"
 #include "migrate/guest/guest.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "common/detached_mount.h"
+#include "common/process/detached_mount.h"
 
 #include <errno.h>
 #include <stdio.h>

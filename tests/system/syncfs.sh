@@ -104,9 +104,11 @@ for try in 1 2 3 4 5; do
 	((try < 5)) || fail "the loss of power has cost nothing, so it shows nothing"
 done
 on node2 ls /cluster/second >/dev/null
+# Without the helper, which would sync. The mount(8) of Debian 13 cannot do that for FUSE.
+remount_writable() { on node2 python3 -c 'import ctypes; exit(ctypes.CDLL(None).mount(None, b"/cluster", None, 32, None))'; }
 # A remount syncs as sync(2) does: nobody hears the result.
 on node2 python3 -c 'import ctypes; ctypes.CDLL(None).mount(None, b"/cluster", None, 32 | 1, None)'
-on node2 mount -i -o remount,rw /cluster
+remount_writable
 must_fail "Input/output error" on node2 setpriv --reuid 65534 sync -f /cluster
 on node2 setpriv --reuid 65534 sync -f /cluster
 must_fail "Input/output error" on node2 sync -f /cluster
@@ -117,19 +119,20 @@ step "every descriptor that was open at a loss is told once, also after a read-o
 on node2 mkdir /cluster/told
 exec {report}< <(on node2 python3 -uc 'import ctypes, os, time
 from concurrent.futures import ThreadPoolExecutor
-syncfs, fds = ctypes.CDLL(None).syncfs, [os.open("/cluster", os.O_RDONLY) for _ in range(8)]
+libc = ctypes.CDLL(None)
+syncfs, fds = libc.syncfs, [os.open("/cluster", os.O_RDONLY) for _ in range(8)]
 print("ready")
 while not os.path.exists("/run/go"):
     time.sleep(0.1)
 print(*ThreadPoolExecutor(6).map(syncfs, fds[:6]), syncfs(fds[6]), end=" ")
-os.system("mount -i -o remount,ro /cluster")
+assert libc.mount(None, b"/cluster", None, 32 | 1, None) == 0
 print(syncfs(fds[7]), *map(syncfs, fds))')
 read -r -t 60 line <&"$report"
 lose_power true
 on node2 sh -c 'ls /cluster/told /cluster/second >/dev/null; touch /run/go'
 read -r -t 300 line <&"$report"
 must_be "the results" "$line" "-1 -1 -1 -1 -1 -1 -1 -1 0 0 0 0 0 0 0 0"
-on node2 mount -i -o remount,rw /cluster
+remount_writable
 
 step "such a mount is the cluster's like any other"
 must_fail "already mounted" on node2 mount -t fuse.cfs cfs /cluster

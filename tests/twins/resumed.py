@@ -79,6 +79,14 @@ def run_refused(twin):
     return f"after {waited} s: {warning}"
 
 
+def run_unsaved(twin):
+    """The job has no checkpoint, so it must start from the beginning."""
+    warning = " ".join("".join(WARNING.findall(said(twin))).split())
+    os.truncate(twin.gate / "position", 0)
+    run_last(twin)
+    return warning
+
+
 def run(twin, number, chance):
     """NUMBER counts the runs from 0. Returns the outcome and its details."""
     node = os.uname().nodename
@@ -91,5 +99,11 @@ def run(twin, number, chance):
         run_last(twin)
         return "resumed", f"ended on {node}"
     step = number * STEPS_PER_RUN + chance.randint(1, STEPS_PER_RUN - SLOW_STEPS - 1)
-    save_at(twin, step)
+    try:
+        save_at(twin, step)
+    except Failure:
+        reason = REFUSED.get(f"{twin.name}?")
+        if number or not reason or not re.search(reason, "".join(WARNING.findall(said(twin)))):
+            raise
+        return "refused", run_unsaved(twin)
     return "saved", f"on {node} at step {step}"

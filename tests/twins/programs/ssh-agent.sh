@@ -12,3 +12,4 @@ pace | while read -r i; do
 	echo "signed $i"
 done
 kill $!
+wait	# OpenSSH 10 prints a last line.

@@ -13,6 +13,7 @@
 #include "common/cleanup.h"
 #include "common/text_file.h"
 #include "migrate/plan/plan_inet.h"
+#include "migrate/plan/plan_rings.h"
 #include "migrate/plan/plan_watches.h"
 #include "migrate/plan/files.h"
 #include "migrate/plan/nscd.h"
@@ -84,6 +85,10 @@ static int check_fd(void *ctx, const struct held *h)
 	plan_tty_check_output(h, c->tree->procs[0].pid, c->tty, c->reasons);
 	if (plan_is_pty(h, c->tty))
 		return add_object(c, "tty", 0, h);
+	if (plan_is_ring(h)) {
+		plan_ring_check(h, c->reasons);
+		return add_object(c, "io_uring", BY_OPEN | BY_MAP, h);
+	}
 	if (!is_private && !plan_devs_has(&c->cfs, h->dev) && plan_is_posix_queue(h)) {
 		reasons_add(c->reasons, "posix-queue fd %d of %d %s", h->fd, h->pid, h->link);
 		return 0;
@@ -129,7 +134,9 @@ static int check_map(void *ctx, const struct held *h)
 	if (nscd_is_cache(h))
 		return 0;
 	plan_locks_check_map(c->conf, &c->cfs, c->tree, h, &c->locks, c->reasons);
-	if (!strncmp(h->link, "anon_inode:", 11))
+	if (plan_is_ring(h))
+		plan_ring_check(h, c->reasons);
+	else if (!strncmp(h->link, "anon_inode:", 11))
 		reasons_add(c->reasons, "device map of %d %s", h->pid, h->link);
 	else if (segment_is_name(h->link))
 		return 0; /* plan_ipc_check() decides */

@@ -89,6 +89,22 @@ for client, _ in iter(socket.create_server(("", 7001)).accept, None): client.sen
 	eventually 60 "it answers from node2" is_greeted_by node2
 }
 
+# The two kernels lay a ring out differently, so between them it stays, unharmed.
+check_rings()
+{
+	local rings=${CFS_BUILDDIR:-$CFS_SRCDIR/build}/tests/migrate/move_rings
+	as_user node1 "cd /cluster/u && setsid -f $rings 9999 </dev/null >>output 2>&1"
+	eventually 60 "it has both rings" in_guest node1 sh -c '[ $(ls -l /proc/$(pgrep -x move_rings)/fd | grep -c io_uring) = 2 ]'
+	pid=$(in_guest node1 pgrep -x move_rings)
+	if [[ ${debian_of[node1]} == "${debian_of[node2]}" ]]; then
+		as_user node1 "cfs migrate $pid node2 && cfs migrate $pid node1" || fail "the moves"
+	else
+		must_fail "lays a ring out differently" as_user node1 "cfs migrate $pid node2"
+	fi
+	as_user node1 'touch /cluster/u/moved'
+	eventually 60 "it ends well" has_said PASS 1
+}
+
 move_between() # DEBIAN-OF-NODE1 DEBIAN-OF-NODE2
 {
 	local node result steps
@@ -129,6 +145,8 @@ move_between() # DEBIAN-OF-NODE1 DEBIAN-OF-NODE2
 	check_bound_port
 	step "a job with an address of its own"
 	check_own_address
+	step "rings of io_uring"
+	check_rings
 	guests down
 }
 

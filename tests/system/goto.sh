@@ -20,7 +20,11 @@ round() { echo "node$((($1 % 3) + 1))"; } # 1 -> node2, 2 -> node3, 3 -> node1
 
 move_programs() # MOVES-OF-EACH
 {
-	for program in move_file move_threads move_tree move_signals move_fds move_maps move_attrs; do
+	for program in move_file move_threads move_tree move_signals move_fds move_maps move_attrs move_rings; do
+		if [[ $program == move_rings && $(on node1 "$bin/migrate/$program" 0) == *io_uring_setup* ]]; then
+			skip_scene "$program" "needs a kernel with io_uring"
+			continue
+		fi
 		step "$program: $1 moves"
 		on node1 cfs run -- sh -c "cd /cluster/w; echo pid \$\$; exec $bin/migrate/$program 300" >"$out/$program" &
 		job=$!

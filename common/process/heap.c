@@ -13,6 +13,8 @@ enum { MAPPED_FROM = 16 << 20, KEPT_MAX = 64 << 20, LARGE_PIECE = 128 << 10 };
 enum { LOOK_MS = 400, IDLE_US = LOOK_MS * 1000 / 20, FAULTS_MIN = 256 };
 /* While there is nothing to give back. */
 enum { RARE_LOOK_MS = 2000 };
+/* Buffers are also freed when a connection has been idle, which causes no faults. So these rare looks trim again. */
+enum { SOON_LOOK = 2, LATE_LOOK = 20 };
 
 static atomic_bool has_freed;
 
@@ -39,8 +41,11 @@ static void look(uv_timer_t *timer)
 		return;
 	if (!atomic_exchange(&has_freed, false) && ru.ru_minflt - h->faults < FAULTS_MIN) {
 		uv_timer_start(timer, look, RARE_LOOK_MS, LOOK_MS);
+		if (++h->nr_rare_looks == SOON_LOOK || h->nr_rare_looks == LATE_LOOK)
+			malloc_trim(0);
 		return;
 	}
+	h->nr_rare_looks = 0;
 	h->faults = ru.ru_minflt;
 	malloc_trim(0);
 }

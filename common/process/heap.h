@@ -13,6 +13,7 @@ struct heap {
 	uv_timer_t timer;
 	uint64_t cpu_us; /* that the process had used at the last look */
 	long faults;	 /* that it had had when memory was given back last */
+	uint64_t nr_rare_looks; /* since then */
 };
 
 /* For the whole process. */

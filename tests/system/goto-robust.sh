@@ -31,7 +31,7 @@ def hold(mutex):
         signal.pause()
 
 if sys.argv[1] == "try":
-    print(*(errno.errorcode.get(libc.pthread_mutex_trylock(m), "free") for m in mutexes))
+    print(*(errno.errorcode.get(libc.pthread_mutex_trylock(m), "free") for m in mutexes), flush=True)
     os._exit(0)
 ballast = os.urandom(64 << 20)  # so that a lazy move leaves memory behind
 if os.fork():

@@ -323,6 +323,11 @@ void lmdb_recognise(struct homefs *fs, struct node *n, const struct file_lock *l
 bool lmdb_is_use(const struct node *n, const struct file_lock *l);
 /* Does the job hold any lock on that byte? */
 bool lmdb_is_locked(const struct node *n);
+/*
+ * Does a user ask with L whether it is the last? LMDB 0.9.31 then destroys the mutexes, which a
+ * process that waits at home would go on to use. So the answer is always no.
+ */
+bool lmdb_asks_if_last(const struct node *n, const struct file_lock *l);
 /* The job has got that lock. WAS_LOCKED: lmdb_is_locked() before. */
 void lmdb_begin_use(struct homefs *fs, struct node *n, bool was_locked);
 /* Makes home's file agree with `is_masked`. */

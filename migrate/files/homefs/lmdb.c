@@ -59,6 +59,11 @@ bool lmdb_is_locked(const struct node *n)
 	return n->is_lmdb && !lock_table_gap(&n->locks, &(struct file_lock){ 0 }, &gap);
 }
 
+bool lmdb_asks_if_last(const struct node *n, const struct file_lock *l)
+{
+	return n->is_masked && !l->is_flock && !l->end && l->type == F_WRLCK && lmdb_is_locked(n);
+}
+
 void lmdb_begin_use(struct homefs *fs, struct node *n, bool was_locked)
 {
 	const struct msg_home_file_req own = { .handle = n->lock_handles[0] };

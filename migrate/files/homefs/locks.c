@@ -404,7 +404,8 @@ static bool serve(struct homefs *fs, const struct lock_waiter *w)
 {
 	struct node *n = w->node;
 	bool is_first = !n->locks.nr;
-	int r = try_once(fs, n, &w->lock);
+	const bool is_refused = !w->blocks && !fs->is_restoring && lmdb_asks_if_last(n, &w->lock);
+	int r = is_refused ? -EAGAIN : try_once(fs, n, &w->lock);
 
 	if (is_disconnected(r)) {
 		backend_recover(fs);

@@ -38,6 +38,7 @@
 #define REFUSALS_TO_REPORT 3
 #define CHECK_NS (2000 * MS)
 #define WARNINGS_MAX 16
+#define ONLY_ONE "home-mirror" /* in the layers; the job's mirror has its lock */
 
 struct mirrored {
 	uint32_t id; /* 0: the slot is free */
@@ -358,7 +359,8 @@ static void take(struct mirror *m, struct mirrored *l)
 		r = create_at_home(m, l);
 		r = r ? r : ask_home(m, l);
 	}
-	if (!r && l->pin < 0 && (!m->homefs || l->fd.dev == m->homefs))
+	if (!r && l->pin < 0 && !held_shares_directory_lock(&l->fd) &&
+	    (!m->homefs || l->fd.dev == m->homefs))
 		l->pin = open(HELD_PATH(&l->fd), O_PATH | O_CLOEXEC);
 	if (r && l->pin >= 0)
 		close(TAKE_FD(l->pin));
@@ -396,11 +398,27 @@ static void update_home(struct mirror *m, int busy)
 			take(m, l);
 }
 
+static void take_first_locks(struct mirror *m, pid_t job, int busy, int answer)
+{
+	bool has_all;
+
+	scan_job(m, job);
+	update_home(m, busy);
+	has_all = !m->is_full;
+	FOREACH_LOCK(m, l)
+		has_all &= !l->id || !l->refusals;
+	if (has_all && write(answer, "", 1) < 0)
+		log_warn("home", "the move has not waited for the job's locks: %s",
+			 strerror(errno));
+	close(answer);
+}
+
 int lock_mirror_serve(pid_t job, uint64_t homefs, int layers, struct private_base *base,
-		      struct home_link *link, const struct mirror_checks *checks)
+		      struct home_link *link, const struct mirror_checks *checks, int answer)
 {
 	_cleanup_close_ int pidfd = unix_pidfd_open(job), root = private_root(job);
 	_cleanup_close_ int busy = openat(layers, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	_cleanup_close_ int only = openat(layers, ONLY_ONE, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
 	_cleanup_close_ int timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);
 	_cleanup_free_ struct mirror *m = calloc(1, sizeof(*m));
 	uint64_t check_ns = clock_ns(CLOCK_MONOTONIC) + CHECK_NS;
@@ -409,12 +427,16 @@ int lock_mirror_serve(pid_t job, uint64_t homefs, int layers, struct private_bas
 		return 0; /* The job has ended. */
 	if (busy < 0 || timer < 0 || !m)
 		return -errno;
+	if (flock(only, LOCK_EX | LOCK_NB) < 0 && errno == EWOULDBLOCK)
+		return 0;
 	m->root = root;
 	m->homefs = homefs;
 	m->layers = layers;
 	m->base = base;
 	m->link = link;
 	m->checks = checks;
+	if (answer >= 0)
+		take_first_locks(m, job, busy, answer);
 	/* After the job's end, home releases the locks with the connection. */
 	while (poll(&(struct pollfd){ .fd = pidfd, .events = POLLIN }, 1, 0) <= 0) {
 		uint64_t start_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID), pause_ns;

@@ -40,10 +40,11 @@ bool mirror_has_warned(const struct mirror_check *check, uint64_t ino);
 
 /*
  * Runs until JOB, the job's cfs-job, has ended. HOMEFS is the device of its data directories, or 0
- * if it has overlays. Returns 0 or -errno.
+ * if it has overlays. ANSWER is -1, or a pipe that gets a byte if home takes all the locks that the
+ * job has now. Returns 0 or -errno, and 0 at once if the job has a mirror already.
  */
 int lock_mirror_serve(pid_t job, uint64_t homefs, int layers, struct private_base *base,
-		      struct home_link *link, const struct mirror_checks *checks);
+		      struct home_link *link, const struct mirror_checks *checks, int answer);
 /* Waits briefly until home has released the job's locks, so that its successor can take them. */
 void lock_mirror_await_release(int layers);
 

@@ -231,6 +231,13 @@ int plan_locks_check_fd(const struct plan_conf *conf, const struct plan_devs *de
 	bool is_at_home = S_ISREG(fd->mode) && fd->nlink && plan_stays_at_home(devs, fd);
 	unsigned by;
 
+	/* files/daemon/dir_locks_transfer.c carries it. */
+	if (conf->is_move && fd->nlink && held_shares_directory_lock(fd) &&
+	    plan_stays_at_home(devs, fd)) {
+		if (conf->depends)
+			depends_add(conf->depends, "lock", DEPENDS_HOME, "%s", fd->link);
+		return 0;
+	}
 	/* cfs-home keeps the file open while the home node holds the lock (lock_mirror.h). */
 	if (conf->relay && devs->has_moved && plan_is_private(devs, fd) && fd->has_advisory_lock)
 		return objects_add(objects, "local-lock", BY_INODE, fd) ? 0 : -ENOMEM;

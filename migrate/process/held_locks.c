@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
 
@@ -83,4 +84,16 @@ bool held_waits_for_lock(const struct held *fd)
 		if (is_lock_request(tree_thread_call(fd->pid, tid), fd->fd))
 			return true;
 	return false;
+}
+
+static int is_not_shared_flock(void *ctx, const struct held *fd, const struct held_lock *lock)
+{
+	(void)ctx, (void)fd;
+	return !lock->is_flock || lock->is_exclusive;
+}
+
+bool held_shares_directory_lock(const struct held *fd)
+{
+	return S_ISDIR(fd->mode) && fd->has_advisory_lock &&
+	       !held_locks(fd, is_not_shared_flock, NULL);
 }

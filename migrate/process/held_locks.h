@@ -17,6 +17,8 @@ typedef int (*held_lock_fn)(void *ctx, const struct held *fd, const struct held_
 
 /* Without FN, it returns 1 if there is a lock. */
 int held_locks(const struct held *fd, held_lock_fn fn, void *ctx);
+/* Is FD a directory with a shared flock(2), and no other lock? */
+bool held_shares_directory_lock(const struct held *fd);
 /* The text of /proc/locks, to be freed; or NULL. Reading it delays the node's other lock calls. */
 char *held_locks_load(void);
 /* Calls FN for every lock that the text ALL shows on H's file, whoever holds it. */

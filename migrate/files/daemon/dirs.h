@@ -11,6 +11,9 @@
 #include "cluster/local/jobs.h"
 #include "migrate/process/rights.h"
 
+/* Among the images if the tree has a lock for dir_locks_transfer.c. */
+#define DIR_LOCKS_IMAGE "dir-locks.img"
+
 struct plan_devs;
 struct reasons;
 struct service;

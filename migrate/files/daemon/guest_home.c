@@ -47,7 +47,7 @@ static void exited(void *ctx, int status, int sig)
 	errand_free(e);
 }
 
-/* FUSE: the descriptor of a view, or -1. */
+/* FUSE: the descriptor of a view, or another one that the verb needs; or -1. */
 static int spawn(const struct guest *g, const char *verb, int fuse, guest_given done, void *ctx)
 {
 	const struct service_conf *conf = &g->svc->conf;
@@ -124,6 +124,19 @@ void guest_mirror_locks(const struct guest *g)
 	if (r)
 		log_warn("migrate", "the file locks of job %s do not apply on its home node: cannot start cfs-home: %s",
 			 g->job.id, strerror(-r));
+}
+
+int guest_mirror_locks_early(const struct guest *g)
+{
+	int ends[2], r;
+
+	if (pipe2(ends, O_CLOEXEC) < 0)
+		return -errno;
+	r = spawn(g, "early-locks", ends[1], NULL, NULL);
+	close(ends[1]);
+	if (r)
+		close(ends[0]);
+	return r ?: ends[0];
 }
 
 bool guest_awaits_home(const struct guest *g, struct move_progress *ret)

@@ -20,6 +20,11 @@ int guest_mount_home(const struct guest *g, uint32_t uid);
 /* It has begun to run here (logs.h). */
 void guest_continue_logs(const struct guest *g);
 void guest_mirror_locks(const struct guest *g);
+/*
+ * The same for a copy that has not run yet. Returns a pipe that gives a byte if home has taken all
+ * of its locks, or -errno.
+ */
+int guest_mirror_locks_early(const struct guest *g);
 /* If it waits for its home node: fills RET and returns true. */
 bool guest_awaits_home(const struct guest *g, struct move_progress *ret);
 /* SAID: lines for its user. */

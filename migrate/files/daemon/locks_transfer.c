@@ -15,6 +15,7 @@
 #include "common/cleanup.h"
 #include "common/clock.h"
 #include "common/escape.h"
+#include "common/file.h"
 #include "common/log.h"
 #include "common/text_file.h"
 #include "migrate/files/daemon/dirs.h"
@@ -206,6 +207,18 @@ static const char *offer_at_home(const struct survey *v, const struct held *fd)
 	return r && v->move ? "the connection to the home node was lost" : NULL;
 }
 
+static int note_directory(const struct survey *v, const struct held *fd)
+{
+	if (transfer_is_at_target(v->s, TRANSFER_dir_locks))
+		return v->move ? file_replace(v->s->images_path, DIR_LOCKS_IMAGE, "1", 1, 0600) : 0;
+	reasons_add(
+		v->reasons,
+		"local-lock fd %d of %d %s: the target's CFS is too old to take this lock over: "
+		"try again when it is unlocked",
+		fd->fd, fd->pid, fd->link);
+	return 0;
+}
+
 static int survey_fd(void *ctx, const struct held *fd)
 {
 	struct survey *v = ctx;
@@ -216,6 +229,8 @@ static int survey_fd(void *ctx, const struct held *fd)
 	const bool needs_gate = kinds & (PASS_RECORDS | PASS_LMDB);
 	int r = 0;
 
+	if (held_shares_directory_lock(fd) && plan_stays_at_home(&v->devs, fd))
+		return note_directory(v, fd);
 	if (!kinds)
 		return 0;
 	/* Shared locks can also overlap, as they must with older nodes or for a part of a job. */

@@ -194,9 +194,10 @@ int main(int argc, char **argv)
 							&base.origin, link });
 	else if (!r && !strcmp(argv[3], "logs"))
 		r = logs_serve(atoi(argv[4]), atoi(argv[5]), LAYERS_FD, &base, link);
-	else if (!r && !strcmp(argv[3], "locks"))
+	else if (!r && (!strcmp(argv[3], "locks") || !strcmp(argv[3], "early-locks")))
 		r = lock_mirror_serve(atoi(argv[4]), homefs_device(atoi(argv[4])), LAYERS_FD, &base,
-				      link, &unshared_checks);
+				      link, &unshared_checks,
+				      !strcmp(argv[3], "locks") ? -1 : OTHER_FD);
 	else if (!r)
 		r = home_view_serve(OTHER_FD, LAYERS_FD, &base, link);
 	if (r)

@@ -43,9 +43,11 @@ step "Samba shows previous versions"
 	sed -n '/^```ini/,/^```$/{//!p}' "$page"
 } | on node2 sh -c 'mkdir /tmp/samba; cat >/tmp/smb.conf'
 libs=$samba/usr/lib/$(uname -m)-linux-gnu
+# From Samba 4.21 on, the modules are in the package that is only unpacked.
+on node2 mount -t overlay -o "lowerdir=$libs/samba:${libs#"$samba"}/samba" modules "${libs#"$samba"}/samba"
 on node2 env LD_LIBRARY_PATH="$libs:$libs/samba" sh -c '"$0" -s /tmp/smb.conf -D </dev/null >/dev/null 2>&1' $samba/usr/sbin/smbd
 smb() { on node2 smbclient -s /tmp/smb.conf -N //127.0.0.1/home -c "$1" </dev/null; }
-eventually 30 "Samba answers" smb ls >/dev/null 2>&1
+eventually 30 "Samba answers" smb ls >/dev/null
 version=$(smb 'allinfo ann/thesis.tex' | grep -m1 '^@GMT-') || fail "Samba lists no previous version"
 smb "get $version/ann/thesis.tex /tmp/previous"
 must_be "the previous version" "$(on node2 cat /tmp/previous)" "a good start"

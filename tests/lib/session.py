@@ -136,7 +136,8 @@ def background(s):
 
 
 def python(s):
-    s.type("python3 -q\n", ">>> ")
+    # The editor of Python 3.13 repaints by the timing of its input.
+    s.type("PYTHON_BASIC_REPL=1 python3 -q\n", ">>> ")
     s.type("x = 41\n", ">>> ")
     s.go("python3 -q", "node2")
     s.type("x + 1\n", ">>> ")

@@ -38,7 +38,7 @@ use() { begin python3 use.py "$@"; }
 next() { on node1 kill -USR1 "$pid"; eventually 30 "statement $1 has run" has_said "done $1"; }
 is_refused() { must_fail "$1" on node1 cfs migrate "$pid" "${2:-node2}"; }
 cantmove_has() { [[ $(on node1 cat "/cluster/proc/$pid/cantmove") == *"$1"* ]]; }
-tidy() { on node1 sh -c "kill $pid; ipcrm --all"; }
+tidy() { on node1 sh -c "kill $pid; ipcrm --all=msg --all=sem --all=shm"; }
 count() { on "$1" sh -c "tail -n +2 /proc/sysvipc/msg | $2"; }
 
 step "each node has its own objects"

@@ -99,11 +99,11 @@ void resume_dir_discard_checkpoints(const struct resume_dir *d)
 
 void resume_dir_start_over(struct resume_dir *d)
 {
-	static const char *const files[] = { "finished", "clean-end",	"outputs", "sizes",
-					     "stdin",	 "stdin.file",	"stdout",  "stdout.sent",
-					     "stderr",	 "stderr.sent", "cfs-job", "slurm_script",
-					     "cfs-bin",	 "cfs-made",	"cfs-old", "cfs-dirs",
-					     "lost-step" };
+	static const char *const files[] = { "finished",  "clean-end",	 "outputs", "sizes",
+					     "stdin",	  "stdin.file",	 "stdout",  "stdout.sent",
+					     "stderr",	  "stderr.sent", "cfs-job", "slurm_script",
+					     "cfs-bin",	  "cfs-made",	 "cfs-old", "cfs-dirs",
+					     "lost-step", "runs-again" };
 
 	d->was_used = false;
 	resume_dir_discard_checkpoints(d);

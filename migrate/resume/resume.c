@@ -382,11 +382,20 @@ static bool starts_over_each_time(const struct run *r)
 	return true;
 }
 
+static struct slurm_state ask_at_end(const struct run *r)
+{
+	const struct slurm_state state = slurm_ask(&r->slurm);
+
+	if (slurm_requeues_at_end(&state))
+		siblings_await_extra_run(&r->dir);
+	return state;
+}
+
 /* True if Slurm will run the job again. A job that is never saved would be requeued for ever. */
 static bool requeue(struct run *r)
 {
 	for (int i = 0; *r->slurm.id && i < ASK_TRIES; i++) {
-		const struct slurm_state now = slurm_ask(&r->slurm);
+		const struct slurm_state now = ask_at_end(r);
 
 		if (now.phase == SLURM_REQUEUED)
 			return true;
@@ -414,7 +423,8 @@ static void tell_of_checkpoint(const struct run *r)
 
 static void remove_directory(struct run *r, bool has_succeeded)
 {
-	const bool waits = has_succeeded && siblings_count_unfinished(&r->dir, &r->slurm) > 1;
+	const bool waits = has_succeeded && (siblings_awaits_extra_run(&r->dir) ||
+					     siblings_count_unfinished(&r->dir, &r->slurm) > 1);
 
 	open_files_check_cuts(&r->dir);
 	if (!waits || fsync(r->outputs[0].spool) || fsync(r->outputs[1].spool) ||
@@ -450,6 +460,8 @@ static int finish(struct run *r)
 		return status;
 	}
 	is_delivered = script_dirs_deliver(&r->watch, script_began_ns(r));
+	if (!status)
+		ask_at_end(r);
 	remove_directory(r, !status);
 	return is_delivered ? status : end_script(r);
 }
@@ -527,7 +539,7 @@ static int suspend(struct run *r)
 
 static int obey_signal(struct run *r)
 {
-	const struct slurm_state state = slurm_ask(&r->slurm);
+	const struct slurm_state state = ask_at_end(r);
 
 	if ((!r->options->dir && state.phase == SLURM_CANCELLED) ||
 	    has_requeued_after_signal(r, &state)) {

@@ -12,6 +12,8 @@
 #include "common/file.h"
 #include "common/text_file.h"
 
+#define EXTRA_RUN "runs-again"
+
 enum { RUN_NAME_MAX = 80 };
 
 /* Counts the directories, D among them, for which TEST returns true. D may be removed already. */
@@ -70,7 +72,20 @@ bool siblings_take_finished(struct resume_dir *d, const struct slurm_job *job)
 {
 	if (has_finished_in_this_run(d->path, job))
 		resume_dir_start_over(d);
-	return !faccessat(d->fd, "finished", F_OK, 0);
+	if (faccessat(d->fd, "finished", F_OK, 0))
+		return false;
+	unlinkat(d->fd, EXTRA_RUN, 0);
+	return true;
+}
+
+void siblings_await_extra_run(const struct resume_dir *d)
+{
+	file_replace(d->path, EXTRA_RUN, "\n", 1, 0600);
+}
+
+bool siblings_awaits_extra_run(const struct resume_dir *d)
+{
+	return !faccessat(d->fd, EXTRA_RUN, F_OK, 0);
 }
 
 int siblings_mark_finished(const struct resume_dir *d, const struct slurm_job *job)
@@ -84,6 +99,8 @@ int siblings_mark_finished(const struct resume_dir *d, const struct slurm_job *j
 
 static bool is_unfinished(const char *path, const struct slurm_job *job)
 {
+	if (!access(PATH_JOIN(path, EXTRA_RUN), F_OK))
+		return true;
 	return !has_finished_in_this_run(path, job) && !access(PATH_JOIN(path, "command"), F_OK);
 }
 

@@ -13,6 +13,9 @@
 unsigned siblings_count_saved(const struct resume_dir *d, bool only_unused);
 /* Counts the commands that have not finished in this run, D's among them. */
 unsigned siblings_count_unfinished(const struct resume_dir *d, const struct slurm_job *job);
+/* Slurm will run the job again after its end, so the directories stay until then. */
+void siblings_await_extra_run(const struct resume_dir *d);
+bool siblings_awaits_extra_run(const struct resume_dir *d);
 /* Has D's command finished in an earlier run? If it has in this run, it begins anew. */
 bool siblings_take_finished(struct resume_dir *d, const struct slurm_job *job);
 /* 0 or -errno. */

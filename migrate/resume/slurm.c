@@ -14,6 +14,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
@@ -39,6 +40,8 @@ enum {
 	NR_FIELDS
 };
 enum { ASK_S = 5, FIRST_ASK_TRIES = 3, REQUEUE_S = 60, WARNING_DEFAULT_S = 60 };
+/* No command tells whether a job has had a grace time. Without one, its signal comes sooner. */
+enum { GRACE_MIN_S = 4, LAST_WITHOUT_REQUEUE = 22 };
 
 static bool parse_number(const char *text, uint64_t *ret_number)
 {
@@ -199,6 +202,7 @@ struct slurm_state slurm_parse(char *line, uint64_t nr_restarts)
 	state.is_preempted = strcmp(fields[PREEMPTED], "N/A") != 0;
 	state.left_s = parse_duration(fields[TIME_LEFT]);
 	state.used_s = parse_duration(fields[TIME_USED]);
+	parse_number(fields[PREEMPTED], &state.preempted_s);
 	parse_number(fields[NUMBER], &state.number);
 	parse_number(fields[SUBMITTED], &state.submitted);
 	snprintf(state.id, sizeof(state.id), "%s", fields[ID] ?: "");
@@ -277,6 +281,17 @@ static bool read_setting(const char *name, char ret_value[SLURM_NAME_MAX])
 	if (line)
 		sscanf(line + strlen(name), " = %63s", ret_value);
 	return config;
+}
+
+bool slurm_requeues_at_end(const struct slurm_state *job)
+{
+	char version[SLURM_NAME_MAX];
+
+	if (!job->is_preempted || !job->can_requeue ||
+	    (job->phase != SLURM_RUNNING && (uint64_t)time(NULL) < job->preempted_s + GRACE_MIN_S))
+		return false;
+	return !read_setting("\nSLURM_VERSION", version) ||
+	       strtol(version, NULL, 10) > LAST_WITHOUT_REQUEUE;
 }
 
 bool slurm_cluster_name(char ret_name[SLURM_NAME_MAX])

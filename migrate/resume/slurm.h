@@ -31,6 +31,7 @@ struct slurm_state {
 	} phase;
 	bool can_requeue;
 	bool is_preempted; /* It may still run for its grace time. */
+	uint64_t preempted_s; /* the date of that */
 	uint64_t left_s; /* UINT64_MAX: no limit */
 	uint64_t used_s; /* by this run; UINT64_MAX: unknown */
 	char id[48];
@@ -45,6 +46,11 @@ struct slurm_state slurm_ask(const struct slurm_job *job);
 struct slurm_state slurm_parse(char *line, uint64_t nr_restarts);
 /* Has Slurm begun to end the job, which may then run again? */
 bool slurm_is_interrupting(const struct slurm_state *job);
+/*
+ * Slurm 24.11 requeues a job that ends in the grace time of a preemption. If that time runs out, it
+ * requeues the job then, and once more at its next end. Slurm 22.05 does neither. Is it such a job?
+ */
+bool slurm_requeues_at_end(const struct slurm_state *job);
 bool slurm_requeue(const struct slurm_state *job);
 /* The ids of all jobs that wait or run, each between newlines, to be freed. NULL: no answer. */
 char *slurm_list_jobs(void);

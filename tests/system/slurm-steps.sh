@@ -87,6 +87,7 @@ as_ada scancel --batch --signal USR1 "${jobs[signalled]}"
 as_ada srun --quiet --partition urgent --nodelist node2 --cpus-per-task 8 touch preempted/go
 for name in requeued direct direct-later signalled; do restart $name; done
 for name in requeued preempted; do must_give $name "start whole whole"; done
+! has 'preempted/cfs-resume-*' || fail "the directory of the preempted job stays"
 
 step "a script that calls Slurm's srun by its path is stopped if it may lack a step's result"
 for name in direct direct-later; do

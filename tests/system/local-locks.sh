@@ -51,18 +51,6 @@ start_rival() # FILE HOW COMMAND...
 winners() { on node1 sh -c 'ls /home/ann | grep -c ^got' || true; }
 have_won() { [[ $(winners) == "$1" ]]; }
 
-step "a shared lock on a directory"
-start_driven sharer "${ann[@]}"
-does 'os.mkdir("dir"); d = os.open("dir", os.O_RDONLY); fcntl.flock(d, fcntl.LOCK_SH)'
-spawn "${ann[@]}" flock dir touch overtaken
-for node in node2 node3 home node2; do
-	eventually 30 "the move to $node" on node1 cfs migrate "$pid" $node
-	does 'assert "READ" in open(f"/proc/self/fdinfo/{d}").read()'
-	! exists overtaken || fail "another process got the lock in the move to $node"
-done
-does 'os.close(d)'
-eventually 30 "the other process gets the lock" exists overtaken
-
 step "flock, POSIX and OFD locks against rivals that poll and wait"
 start_driven holder "${ann[@]}"
 does 'import struct
@@ -159,6 +147,18 @@ done
 does 'f.close()'
 gives 'sum(sum(v) for v in h5py.File("data.h5").values())' 1498500
 stop_driven
+
+step "a shared lock on a directory"
+start_driven sharer "${ann[@]}"
+does 'os.mkdir("dir"); d = os.open("dir", os.O_RDONLY); fcntl.flock(d, fcntl.LOCK_SH)'
+spawn "${ann[@]}" flock dir touch overtaken
+for node in node2 node3 home node2; do
+	move_to $node
+	does 'assert "READ" in open(f"/proc/self/fdinfo/{d}").read()'
+	! exists overtaken || fail "another process got the lock in the move to $node"
+done
+does 'os.close(d)'
+eventually 30 "the other process gets the lock" exists overtaken
 
 step "LMDB moves inside a transaction, and a second writer waits"
 put='import lmdb, sys

@@ -9,6 +9,7 @@ start_lab_with_cockpit() # OPTION-OF-LAB-UP...
 {
 	requires_lab
 	requires_program esbuild
+	requires_program dbus-daemon
 	[[ -d /var/lib/cfs-deps/cockpit ]] || skip "needs Cockpit: run install-deps"
 	command -v chromedriver >/dev/null && /usr/bin/python3 -c 'import selenium' ||
 		skip "needs Chromium and Selenium: run install-deps --browser"

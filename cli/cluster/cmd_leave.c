@@ -107,7 +107,7 @@ static void remove_addresses(void)
 /* A line that cfs up did not write is the administrator's, and stays. */
 static void stop_mounting_at_boot(void)
 {
-	struct fstab_entry entry;
+	struct fstab_entry entry = { 0 };
 	bool removed = false;
 	int r = fstab_remove(FSTAB_PATH, &removed);
 

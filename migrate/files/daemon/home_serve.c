@@ -148,6 +148,7 @@ void home_tick(struct service *svc)
 	{
 		if (!v->is_over)
 			continue;
+		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): LL_DELETE has unlinked the freed visitor */
 		LL_DELETE(svc->visitors, v);
 		worker_free(v->worker);
 		home_release(&v->home);

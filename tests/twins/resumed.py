@@ -17,6 +17,7 @@ SAVES = 3
 STEPS_PER_RUN = 12
 WARNING_BOUND_S, WARNING_DEADLINE_S = 60, 240  # on a quiet machine, and on any
 WARNING = re.compile(r"^cfs run: warning: cannot save the job.*\n(?:  .*\n)*", re.M)
+FROM_BEGINNING = re.compile(r"^cfs run: warning: the last run ended before its first checkpoint.*\n", re.M)
 REFUSED = dict(line.split(None, 1) for line in (HERE / "unsaved.txt").read_text().splitlines() if line and line[0] != "#")
 
 
@@ -33,7 +34,7 @@ def running(twin):
 
 
 def said(twin):
-    return (twin.work / "stderr").read_text(errors="replace")
+    return (twin.work / "stderr").read_bytes().decode(errors="replace")
 
 
 def finish(twin, process):
@@ -83,7 +84,12 @@ def run_unsaved(twin):
     """The job has no checkpoint, so it must start from the beginning."""
     warning = " ".join("".join(WARNING.findall(said(twin))).split())
     os.truncate(twin.gate / "position", 0)
-    run_last(twin)
+    with running(twin) as process:
+        finish(twin, process)
+    if not FROM_BEGINNING.search(said(twin)):
+        raise Failure(f"it does not say that it starts from the beginning\n{twin.errors()}")
+    (twin.work / "stderr").write_text(FROM_BEGINNING.sub("", said(twin)))
+    twin.compare()
     return warning
 
 

@@ -13,6 +13,7 @@
 
 #include "backup/replica.h"
 #include "cluster/identity/state_dir.h"
+#include "cluster/lease/lease.h"
 #include "common/array.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
@@ -73,11 +74,6 @@ static int add_folders(const struct config *c, const char *dir, struct folders *
 	return r ?: has_foreign || !has_own ? -EINVAL : 0;
 }
 
-static bool is_newer(const struct wire_logpos *a, const struct wire_logpos *b)
-{
-	return a->epoch != b->epoch ? a->epoch > b->epoch : a->lsn > b->lsn;
-}
-
 /* 1, 0 if there is none, or -errno with the reason on stderr. */
 static int find_best(const struct folders *found, uint32_t fs, char ret_dir[PATH_MAX])
 {
@@ -95,8 +91,9 @@ static int find_best(const struct folders *found, uint32_t fs, char ret_dir[PATH
 			return state;
 		if (state <= REPLICA_INCOMPLETE)
 			continue;
-		if (best == REPLICA_INCOMPLETE || (are_alike && is_newer(&age.position, &newest)) ||
-		    (state > best && (!are_alike || !is_newer(&newest, &age.position)))) {
+		if (best == REPLICA_INCOMPLETE ||
+		    (are_alike && logpos_is_before(newest, age.position)) ||
+		    (state > best && (!are_alike || !logpos_is_before(age.position, newest)))) {
 			best = state;
 			newest = age.position;
 			snprintf(ret_dir, PATH_MAX, "%s", dir);

@@ -75,12 +75,12 @@ static bool is_for_epoll(const struct held *fd, struct ring *ret_ring)
 }
 
 /* A ring without any request is judged by the others of its process. */
-static int is_used_twin(void *unused, const struct held *fd)
+static int is_used_twin(void *empty_ring, const struct held *fd)
 {
 	struct ring ring;
 
 	return plan_is_ring(fd) && is_for_epoll(fd, &ring) && ring.nr_requests &&
-	       ring.nr_entries == ((const struct ring *)unused)->nr_entries;
+	       ring.nr_entries == ((const struct ring *)empty_ring)->nr_entries;
 }
 
 static int is_descriptor_of(void *map, pid_t pid, int fd, uint64_t dev, uint64_t ino)

@@ -135,12 +135,16 @@ static void gave_up(void *ctx, uint64_t ino)
 	pages_warn_of_stale(((struct lender *)ctx)->t, ino, "it got no processor time, so this machine is overloaded");
 }
 
-static void end_attr(void *ctx, const struct loan_id *id)
+static bool end_attr(void *ctx, const struct loan_id *id)
 {
 	struct fstree *t = ((struct lender *)ctx)->t;
+	const struct vnode *in;
 
 	vnode_notified(t->vnodes, id->ino, uv_now(t->loop));
-	inval_attr(t->m->inval, id->number);
+	if (inval_attr(t->m->inval, id->number))
+		return true;
+	in = vnode_find(t->vnodes, id->ino);
+	return !in || !in->nr_lookups;
 }
 
 static void on_name_ended(void *ctx)

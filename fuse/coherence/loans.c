@@ -45,7 +45,8 @@ struct loan {
 	uint64_t until_ms; /* by the replies that were taken */
 	size_t nr_takers;  /* threads that may not have taken theirs */
 	bool recalled, contended, is_long;
-	uint64_t recalled_ms;
+	bool makes_inode; /* one of its replies was the first about the inode */
+	uint64_t lent_ms, recalled_ms;
 	uint64_t ticket; /* of the notification that was sent; 0: none */
 	uint64_t ino;
 	char name[];
@@ -311,6 +312,8 @@ bool loans_lend(struct loans *l, const struct loan_id *id, const struct loan_ter
 	if (!n || n->recalled || n->number != id->number || !taker_gets(t, n, terms->ms))
 		return false;
 	n->is_long |= terms->is_long;
+	n->makes_inode |= terms->first;
+	n->lent_ms = t->answered_ms;
 	n->change = terms->change;
 	n->listing = terms->listing;
 	t->first |= terms->first;
@@ -346,15 +349,16 @@ static void recall(struct loans *l, struct loan *n, uint64_t shut_ms, bool conte
 		recall(l, n, 0, false); /* L4 */
 }
 
-static void tell_kernel(struct loans *l, struct loan *n)
+/* False: the kernel has to be told again (L2). */
+static bool tell_kernel(struct loans *l, struct loan *n)
 {
 	const struct loan_id id = { n->ino, n->number, n->name };
 
 	n->ticket = ++l->last_ticket;
-	if (*n->name)
-		l->host.end_name(l->ctx, &id, n->ticket);
-	else
-		l->host.end_attr(l->ctx, &id);
+	if (!*n->name)
+		return l->host.end_attr(l->ctx, &id) || !n->makes_inode;
+	l->host.end_name(l->ctx, &id, n->ticket);
+	return true;
 }
 
 static const struct loan *recalled_loan(const struct taker *t)
@@ -391,7 +395,11 @@ static void advance(struct loans *l, struct loan *n, uint64_t now)
 	if (n->nr_takers)
 		return;
 	if (n->recalled && !*n->name) {
-		tell_kernel(l, n);
+		if (!tell_kernel(l, n)) {
+			if (now < n->lent_ms + LOANS_LIMIT_MS)
+				return;
+			l->host.gave_up(l->ctx, n->ino);
+		}
 		loan_free(l, n);
 	} else if (now > n->until_ms + (n->recalled ? 0 : SLACK_MS)) {
 		loan_free(l, n);
@@ -509,8 +517,7 @@ void loans_attr_changed(struct loans *l, uint64_t ino, uint64_t change)
 
 	if (!n || n->change >= change || n->ticket)
 		return;
-	tell_kernel(l, n);
-	if (!n->nr_takers) {
+	if (tell_kernel(l, n) && !n->nr_takers) {
 		loan_free(l, n);
 		return;
 	}

@@ -7,7 +7,8 @@
  *  L1 A timeout begins when the thread that asked takes the reply, which can be long after it was written. Until the thread is
  *     known to have gone on, its loans neither run out nor are they ended: a notification would come before the reply and miss
  *     it, or would make the kernel ignore the reply and go by still older attributes.
- *  L2 The loan of attributes ends at once, by a notification that never blocks.
+ *  L2 The loan of attributes ends at once, by a notification that never blocks. That misses a reply which has yet to make the
+ *     inode, and a thread can seem to have gone on while a hypervisor has its processor. So it is repeated until it finds the inode.
  *  L3 The loan of a name ends by a notification that needs the directory's lock, or by its timeout. A change of ours may hold
  *     that lock and wait for the very mount that waits for us, so nobody else waits for this longer than a moment.
  *  L4 After that moment the directory is shut. The kernel checks the permission to search a directory before it uses a name in
@@ -56,7 +57,8 @@ struct loans_host {
 	uint64_t (*now_ms)(void *ctx);
 	/* Has THREAD taken its last reply? MARK is the host's own note about that reply, 0 at first. */
 	bool (*went_on)(void *ctx, uint32_t thread, bool first, uint64_t *mark);
-	void (*end_attr)(void *ctx, const struct loan_id *id);
+	/* False: the kernel neither has the inode nor has said that it forgot it. */
+	bool (*end_attr)(void *ctx, const struct loan_id *id);
 	/* loans_name_ended() follows, or nothing if the kernel cannot be told. */
 	void (*end_name)(void *ctx, const struct loan_id *id, uint64_t ticket);
 	/* Something of INO is recalled, and a thread that may yet give it to the kernel is no longer waited for. */

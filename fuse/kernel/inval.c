@@ -377,9 +377,9 @@ void inval_range(struct inval *iv, uint64_t fuse_ino, uint64_t start, uint64_t e
 	tell(iv, &it);
 }
 
-void inval_attr(struct inval *iv, uint64_t fuse_ino)
+bool inval_attr(struct inval *iv, uint64_t fuse_ino)
 {
-	fuse_lowlevel_notify_inval_inode(iv->se, fuse_ino, -1, 0);
+	return fuse_lowlevel_notify_inval_inode(iv->se, fuse_ino, -1, 0) != -ENOENT;
 }
 
 int inval_name(struct inval *iv, uint64_t fuse_dir, const char *name, mailbox_fn done, void *ctx)

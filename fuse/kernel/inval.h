@@ -26,8 +26,8 @@ void inval_pages(struct inval *iv, uint64_t fuse_ino, mailbox_fn done, void *ctx
 /* The same for the pages from START to before END. An empty range only takes its turn. */
 void inval_range(struct inval *iv, uint64_t fuse_ino, uint64_t start, uint64_t end, mailbox_fn done,
 		 void *ctx);
-/* Drops the attributes alone. This one never blocks, so it is sent at once, from the caller's thread. */
-void inval_attr(struct inval *iv, uint64_t fuse_ino);
+/* Drops the attributes alone. This one never blocks, so it is sent at once, from the caller's thread. False: the kernel lacks the inode. */
+bool inval_attr(struct inval *iv, uint64_t fuse_ino);
 /* The kernel shall look NAME up before it uses it again; then DONE, until which NAME stays. 0 or -ENOMEM. */
 int inval_name(struct inval *iv, uint64_t fuse_dir, const char *name, mailbox_fn done, void *ctx);
 /*

@@ -52,10 +52,9 @@ int __wrap_caller_write_call(struct caller_reader *reader, uint32_t thread)
 }
 
 WRAPS(inval_attr);
-void __wrap_inval_attr(struct inval *iv, uint64_t ino)
+bool __wrap_inval_attr(struct inval *iv, uint64_t ino)
 {
-	if (!breaks_on(ATTR_NOT_ENDED))
-		__real_inval_attr(iv, ino);
+	return breaks_on(ATTR_NOT_ENDED) || __real_inval_attr(iv, ino);
 }
 
 struct late_notice {

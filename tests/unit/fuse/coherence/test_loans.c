@@ -15,6 +15,7 @@ static struct loans *l;
 static uint64_t now = 1000, ticket, given_up;
 static uint32_t late; /* the thread that has not taken its reply */
 static unsigned nr_attrs_ended;
+static bool lacks_inode; /* The kernel has not made the inode yet. */
 static uint64_t nr_vouches = UINT64_MAX; /* So many more times a thread is seen to have run. */
 static struct loans_waiter waiter;
 
@@ -30,10 +31,11 @@ static bool went_on(void *ctx, uint32_t thread, bool first, uint64_t *mark)
 	return thread != late && nr_vouches && nr_vouches--;
 }
 
-static void end_attr(void *ctx, const struct loan_id *id)
+static bool end_attr(void *ctx, const struct loan_id *id)
 {
 	(void)ctx, (void)id;
-	nr_attrs_ended++;
+	nr_attrs_ended += !lacks_inode;
+	return !lacks_inode;
 }
 
 static void end_name(void *ctx, const struct loan_id *id, uint64_t number)
@@ -117,6 +119,32 @@ Test(loans, a_late_thread_is_waited_for)
 	loans_heard(l, THREAD);
 	pass(1);
 	cr_assert(loans_ready(l) == &waiter && nr_attrs_ended == 1);
+}
+
+static void recall_before_the_inode_is_made(void)
+{
+	lacks_inode = true;
+	loans_lend(l, &file, &(struct loan_terms){ .thread = THREAD, .ms = MS, .first = true });
+	pass(10);
+	cr_assert(loans_recall(l, FILE_INO, TOKEN_ATTR));
+	loans_wait(l, &waiter);
+	pass(10);
+	cr_assert(!loans_ready(l));
+}
+
+Test(loans, a_thread_that_only_seems_to_have_taken_a_new_inode_is_waited_for)
+{
+	recall_before_the_inode_is_made();
+	lacks_inode = false;
+	pass(1);
+	cr_assert(loans_ready(l) == &waiter && nr_attrs_ended == 1 && !given_up);
+}
+
+Test(loans, an_inode_that_never_comes_is_given_up)
+{
+	recall_before_the_inode_is_made();
+	pass(LOANS_LIMIT_MS - 20);
+	cr_assert(loans_ready(l) == &waiter && given_up == FILE_INO);
 }
 
 Test(loans, but_not_for_ever)

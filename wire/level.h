@@ -8,7 +8,7 @@
 
 /* Macros, because the assembler needs the number (wire/rpc/rpc_level.c). */
 #define LEVEL_FIRST 7 /* release 19acdda; also the level of a program that announces none */
-#define LEVEL_NEWEST 10 /* the highest level that this version supports */
+#define LEVEL_NEWEST 11 /* the highest level that this version supports */
 
 /* Each program that speaks the protocol has an ELF note with its LEVEL_NEWEST, as 32 bits. */
 #define LEVEL_NOTE_NAME "CFS"

@@ -24,21 +24,23 @@ struct known {
 	uint64_t id;
 	struct place places[2];
 	bool is_detached;
+	uint32_t nr_added; /* names */
+	uint32_t nr_sought; /* names of a modified file that the search has yet to meet */
 	UT_hash_handle hh;
 };
 
 struct change {
 	enum { ADDED, REMOVED, MODIFIED, RENAMED } kind;
 	uint64_t id; /* of the last two kinds */
-	struct place place; /* of the first two */
+	struct place place; /* MODIFIED: empty */
 	char *path, *old_path;
-	uint32_t nr_other_names; /* of a modified file */
 };
 
 struct diff {
 	struct known *inodes;
 	struct change *changes;
 	size_t nr;
+	size_t nr_sought; /* of all inodes */
 };
 
 static void diff_release(struct diff *d)
@@ -89,6 +91,12 @@ static void set_place(struct diff *d, const struct stream_record *rec, enum side
 	k->places[side] = place_of(rec);
 }
 
+static void add_change(struct diff *d, struct change c)
+{
+	if (ARRAY_ADD(d->changes, d->nr, c) < 0)
+		abort();
+}
+
 static int note_record(void *diff, const struct stream_record *rec)
 {
 	struct diff *d = diff;
@@ -106,14 +114,14 @@ static int note_record(void *diff, const struct stream_record *rec)
 		return 0;
 	case STREAM_attach:
 	case STREAM_make:
-		if (k || S_ISDIR(rec->mode))
+		if (k ? k->is_detached : S_ISDIR(rec->mode))
 			set_place(d, rec, TARGET);
-		if (k && k->is_detached) {
+		c.kind = k && k->is_detached ? RENAMED : ADDED;
+		c.place = place_of(rec);
+		if (k && c.kind == ADDED)
+			k->nr_added++;
+		else if (k)
 			k->is_detached = false;
-			c.kind = RENAMED;
-		} else {
-			c = (struct change){ .kind = ADDED, .place = place_of(rec) };
-		}
 		break;
 	case STREAM_remove:
 		c = (struct change){ .kind = REMOVED, .place = place_of(rec) };
@@ -122,13 +130,15 @@ static int note_record(void *diff, const struct stream_record *rec)
 		if (rec->id != INODE_ROOT && (!k || !k->places[BASE].name))
 			return 0;
 		c.kind = MODIFIED;
-		c.nr_other_names = S_ISDIR(rec->mode) ? 0 : rec->nlink - 1;
-		break;
+		if (!k || S_ISDIR(rec->mode) || rec->nlink <= k->nr_added + 1)
+			break;
+		k->nr_sought = rec->nlink;
+		d->nr_sought += rec->nlink;
+		return 0;
 	default:
 		return 0;
 	}
-	if (ARRAY_ADD(d->changes, d->nr, c) < 0)
-		abort();
+	add_change(d, c);
 	return 0;
 }
 
@@ -163,12 +173,68 @@ static void find_paths(const struct diff *d, struct change *c)
 {
 	const struct known *k = find_known(d, c->id);
 
-	if (c->kind == ADDED || c->kind == REMOVED)
-		c->path = path_of(d, &c->place, c->kind == ADDED ? TARGET : BASE);
+	if (c->kind != MODIFIED)
+		c->path = path_of(d, &c->place, c->kind == REMOVED ? BASE : TARGET);
 	else
 		c->path = path_of(d, k ? &k->places[TARGET] : NULL, TARGET);
 	if (k && c->kind == RENAMED)
 		c->old_path = path_of(d, &k->places[BASE], BASE);
+}
+
+/* ---- a modified file with several names: it does not know them, so the target is searched ---- */
+
+struct search {
+	struct diff *d;
+	const char *prefix; /* of the directory that is being listed */
+	struct place *dirs; /* yet to be listed, each with its prefix as the name */
+	size_t nr_dirs;
+};
+
+static int look_at_entry(void *search, uint64_t dir, const char *name, const struct wire_attr *attr)
+{
+	struct search *s = search;
+	struct known *k = find_known(s->d, attr->ino);
+	const bool is_dir = S_ISDIR(attr->mode);
+	char *path;
+
+	(void)dir;
+	if (!is_dir && (!k || !k->nr_sought))
+		return 0;
+	if (asprintf(&path, "%s%s%s", s->prefix, name, is_dir ? "/" : "") < 0)
+		abort();
+	if (is_dir)
+		return ARRAY_ADD(s->dirs, s->nr_dirs, (struct place){ attr->ino, path });
+	add_change(s->d, (struct change){ .kind = MODIFIED, .path = path });
+	k->nr_sought--;
+	return !--s->d->nr_sought;
+}
+
+static int find_all_names(struct diff *d, const struct fs_calls *calls, uint32_t target)
+{
+	struct search s = { d, "" };
+	int r = d->nr_sought ? fs_call_list(calls, target, INODE_ROOT, look_at_entry, &s) : 0;
+
+	while (s.nr_dirs) {
+		const struct place next = s.dirs[--s.nr_dirs];
+
+		s.prefix = next.name;
+		r = r ?: fs_call_list(calls, target, next.dir, look_at_entry, &s);
+		free(next.name);
+	}
+	free(s.dirs);
+	return r < 0 ? r : 0;
+}
+
+/* ---- the output ---- */
+
+/* The search also meets the names that were added. The changes are sorted. */
+static bool is_new_name(const struct diff *d, const struct change *modified)
+{
+	for (const struct change *c = modified + 1;
+	     c < d->changes + d->nr && !strcmp(c->path, modified->path); c++)
+		if (c->kind == ADDED)
+			return true;
+	return false;
 }
 
 static int by_path(const void *a_, const void *b_)
@@ -201,12 +267,6 @@ static void show(const struct change *c, json_t *rows)
 		printf("R %s -> %s\n", old, path);
 	else
 		printf("%c %s\n", "+-M"[c->kind], path);
-	/* An inode does not know its names, and a search would read the whole filesystem. */
-	if (c->nr_other_names)
-		print_error(
-			"cfs snapshot: warning: %s is also modified under %u other name%s, which "
-			"find -samefile shows\n",
-			path, c->nr_other_names, c->nr_other_names == 1 ? "" : "s");
 }
 
 int snapshot_diff(struct link *l, const struct snapshot_args *a)
@@ -229,14 +289,17 @@ int snapshot_diff(struct link *l, const struct snapshot_args *a)
 	if (!r)
 		r = stream_send(&l->calls, ids[BASE], ids[TARGET], SEND_NAMES_ONLY,
 				&(struct stream_sink){ note_record, &d });
+	for (size_t i = 0; !r && i < d.nr; i++)
+		find_paths(&d, &d.changes[i]);
+	if (!r)
+		r = find_all_names(&d, &l->calls, ids[TARGET]);
 	if (r < 0)
 		return link_explain(l, a->names[0], r);
-	for (size_t i = 0; i < d.nr; i++)
-		find_paths(&d, &d.changes[i]);
 	if (d.nr)
 		qsort(d.changes, d.nr, sizeof(*d.changes), by_path);
 	for (size_t i = 0; i < d.nr; i++)
-		show(&d.changes[i], rows);
+		if (d.changes[i].kind != MODIFIED || !is_new_name(&d, &d.changes[i]))
+			show(&d.changes[i], rows);
 	if (rows)
 		cli_print_json(json_pack("{sO}", "changes", rows));
 	return 0;

@@ -36,7 +36,7 @@ def copy(source, path):
 
 
 OPERATIONS = {f.__name__: f for f in (create, write, copy, os.truncate, os.chmod, os.mkdir, os.symlink,
-                                      os.rename, os.unlink, os.rmdir)}
+                                      os.link, os.rename, os.unlink, os.rmdir)}
 
 
 def change(top, operations, in_outage):

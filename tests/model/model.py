@@ -54,14 +54,22 @@ class Tree:
     def subtree(self, top):
         return [p for p in self.paths() if f"{p}/".startswith(f"{top}/")]
 
+    def names(self, path):
+        """All paths of that file."""
+        return [p for p, inode in self.inodes.items() if inode.id == self.inodes[path].id]
+
+    def distinct(self, paths):
+        return list({self.inodes[p].id: self.inodes[p] for p in paths}.values())
+
     def usage(self, paths):
         """The least and the most bytes that a quota may charge. They differ only by holes."""
-        files = [self.inodes[p].data for p in paths if stat.S_ISREG(self.inodes[p].mode)]
+        files = [inode.data for inode in self.distinct(paths) if stat.S_ISREG(inode.mode)]
         blocks = [any(data[i:i + BLOCK]) for data in files for i in range(0, len(data), BLOCK)]
         return sum(blocks) * BLOCK, len(blocks) * BLOCK
 
     def update(self, path, **fields):
-        self.inodes[path] = replace(self.inodes[path], version=serial(), **fields)
+        inode = replace(self.inodes[path], version=serial(), **fields)
+        self.inodes.update(dict.fromkeys(self.names(path), inode))
 
     def add(self, path, inode):
         self.inodes[path] = inode
@@ -75,6 +83,10 @@ class Tree:
 
     def symlink(self, target, path):
         self.add(path, Inode(stat.S_IFLNK | 0o777, data=target.encode()))
+
+    def link(self, old, new):
+        self.add(new, self.inodes[old])
+        self.update(new)
 
     def write(self, path, offset, size, seed):
         old = self.inodes[path].data
@@ -90,12 +102,15 @@ class Tree:
         self.update(path, mode=stat.S_IFMT(self.inodes[path].mode) | mode)
 
     def rename(self, old, new):
+        if new in self.inodes:
+            self.update(new)
         for path in self.subtree(old):
             self.inodes[new + path[len(old):]] = self.inodes.pop(path)
         for path in new, parent(new), parent(old):
             self.update(path)
 
     def unlink(self, path):
+        self.update(path)
         del self.inodes[path]
         self.update(parent(path))
 
@@ -110,20 +125,37 @@ class Tree:
 
 def diff(old, new):
     """For trees of one lineage: the (change, path, from) that diff must print, and those that it may."""
-    old_paths = {inode.id: path for path, inode in old.inodes.items()}
+    lost = {(old.entry(path), inode.id): path for path, inode in old.inodes.items()}
+    before = {inode.id: path for path, inode in old.inodes.items()}
     required, optional = set(), set()
     for path, inode in new.inodes.items():
-        was = old_paths.pop(inode.id, None)
-        if was is None:
+        is_kept = lost.pop((new.entry(path), inode.id), None)
+        was = before.get(inode.id)
+        if not is_kept and (was is None or has_links(old, new, inode.id)):
             required.add(("added", path, None))
+            if was:
+                optional.add(("modified", path, None))
             continue
-        if old.entry(was) != new.entry(path):
-            required.add(("renamed", path, was))
+        if not is_kept:
+            required.add(("renamed", path, lost.pop((old.entry(was), inode.id))))
         if old.inodes[was].summary() != inode.summary() or old.entries(was) != new.entries(path):
             required.add(("modified", path, None))
         elif old.inodes[was].version != inode.version:
             optional.add(("modified", path, None))
-    return required | {("removed", path, None) for path in old_paths.values()}, optional
+    return required | {("removed", path, None) for path in lost.values()}, optional
+
+
+def has_links(old, new, id):
+    return any([inode.id for inode in tree.inodes.values()].count(id) > 1 for tree in (old, new))
+
+
+def split_renames(old, new, changes):
+    """Among the names of one file, any lost one may count as renamed to any new one. diff() has neither."""
+    for change, path, was in changes:
+        if change == "renamed" and old.inodes[was].id == new.inodes[path].id and has_links(old, new, new.inodes[path].id):
+            yield from (("removed", was, None), ("added", path, None))
+        else:
+            yield change, path, was
 
 
 @dataclass

@@ -135,7 +135,8 @@ def user_usage(w, fs, user):
     rows = [r for r in w.lab.query(f"quota report --fs {fs.name}") if r["filesystem"] and r["type"] == "user"]
     row = next((r for r in rows if int(r["id"]) == user), {"files": {"used": 0}, "bytes": {"used": 0}})
     paths = [p for p in fs.tree.paths() if fs.tree.inodes[p].owner == user]
-    require_between(f"the number of files of user {user} in {fs.name}", row["files"]["used"], len(paths), len(paths))
+    count = len(fs.tree.distinct(paths))
+    require_between(f"the number of files of user {user} in {fs.name}", row["files"]["used"], count, count)
     require_between(f"the usage of user {user} in {fs.name}", row["bytes"]["used"], *fs.tree.usage(paths))
     return row["bytes"]["used"]
 

@@ -7,7 +7,7 @@ import rules
 from agent import MIB
 from lab import eventually
 from model import BLOCK, USERS, parent
-from world import step
+from world import needs, step
 
 MAX_PATHS = 14
 MAX_LARGE_FILES = 3
@@ -39,7 +39,7 @@ def renaming(w, fs):
     old = w.pick(fs.tree.paths())
     regular = fs.tree.paths(stat.S_ISREG)
     new = w.pick(regular) if old in regular and w.chance(0.2) else new_path(w, fs, "r")
-    if f"{new}/".startswith(f"{old}/") or fs.quota_tree(old) != fs.quota_tree(new):
+    if f"{new}/".startswith(f"{old}/") or new in fs.tree.names(old) or fs.quota_tree(old) != fs.quota_tree(new):
         new = os.path.join(os.path.dirname(old), w.model.new_name("r"))
     if old not in fs.quota_trees:
         yield "rename", old, new
@@ -55,7 +55,7 @@ def random_operation(w, fs):
         return new_large_file(w, fs)
     file = w.pick(large + fs.tree.paths(stat.S_ISREG))
     offset = w.random.randint(0, len(fs.tree.inodes[file].data) + 3 * BLOCK)
-    match w.pick("small large write write write truncate copy chmod mkdir symlink rename rename remove".split()):
+    match w.pick("small large write write write truncate copy chmod mkdir symlink link link rename rename remove".split()):
         case "small":
             return new_file(w, fs, w.pick([1, 300, BLOCK, 70000]))
         case "large":
@@ -73,6 +73,9 @@ def random_operation(w, fs):
             return [("mkdir", new_path(w, fs, "d"))]
         case "symlink":
             return [("symlink", os.path.basename(file), new_path(w, fs, "l"))]
+        case "link":
+            path = new_path(w, fs, "h")
+            return [("link", file, path)] if fs.quota_tree(path) == fs.quota_tree(file) else []
         case "rename":
             return renaming(w, fs)
         case "remove":
@@ -116,6 +119,8 @@ def quota_report(w):
 def quota_tree(w):
     fs = w.pick_fs(is_writable)
     top = w.pick([p for p in fs.tree.paths(stat.S_ISDIR) if parent(p) == "."] or [w.model.new_name("d")])
+    inside = fs.tree.subtree(top)
+    needs(all(name in inside for path in inside for name in fs.tree.names(path)))
     subject = f"--tree {fs.path()}/{top}"
     if top not in fs.tree.inodes:
         w.change(fs, [("mkdir", top)])

@@ -5,7 +5,7 @@ import time
 import rules
 import steps_filesystems
 from lab import eventually, note, require
-from model import Snapshot, diff
+from model import Snapshot, diff, split_renames
 from steps_files import is_writable
 from world import needs, step
 
@@ -117,6 +117,7 @@ def snapshot_diff(w):
     check_diff_explains(old, new, changes)
     if old.lineage is new.lineage:
         required, optional = diff(old, new)
+        changes = set(split_renames(old, new, changes))
         require(required <= changes, f"the diff lacks {required - changes}")
         require(changes <= required | optional, f"the diff invents {changes - required - optional}")
 

@@ -74,9 +74,20 @@ in_home node2 'echo 1 >one; ln one ann/other'
 snapshot create home linked
 in_home node2 'echo 2 >one; : >"a\012b"'
 must_contain "$(snapshot diff home linked 2>&1)" 'a\134012b'
-must_contain "$(snapshot diff home linked 2>&1)" "is also modified under 1 other name,"
+in_home node2 'rm a?012b; ln one third'
+must_be "the changes of a file with several names" "$(snapshot diff home linked 2>&1)" "M .
+M ann/other
+M one
++ third"
 snapshot remove home linked
-in_home node2 'rm one ann/other a?012b'
+in_home node2 'rm third ann/other'
+snapshot create home linked
+in_home node2 'mv one renamed; ln renamed ann/second; ln renamed third'
+must_be "the changes of a renamed and linked file" "$(snapshot diff home linked | grep -v '^M' | sed 's/^R one ->/+/')" "+ ann/second
++ renamed
++ third"
+snapshot remove home linked
+in_home node2 'rm renamed ann/second third'
 end_if_short
 
 step "an open directory and an open file outlive a failover and a restart of the mount's daemon"

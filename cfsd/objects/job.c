@@ -197,7 +197,8 @@ bool job_may_replace_blocks(const struct volume *v)
 {
 	const struct snapshot_service *snapshots = &v->serving->snapshots;
 
-	return snapshots->is_recovered && !saver_has_pending(&snapshots->saver);
+	return snapshots->is_recovered && !saver_has_pending(&snapshots->saver) &&
+	       !snapshots->has_failed_sync;
 }
 
 int job_stamp(struct volume *v, uint64_t ino)

@@ -109,6 +109,7 @@ static void synced(struct volume *v, int status)
 		s->retry_at_ms = volume_now_ms(v) + SNAPSHOT_RETRY_MS;
 		return;
 	}
+	s->has_failed_sync |= status < 0;
 	s->saver.durable = end;
 	request_retry_all(v, WAIT_SNAPSHOT);
 }

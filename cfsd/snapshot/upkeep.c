@@ -170,7 +170,7 @@ static int free_some(struct volume *v)
 
 	/* The table must show a removal until it is durable, so that the next primary syncs it. */
 	if (!rm.snapshot || s->unsynced_removal_lsn || v->serving->committed < s->removal_lsn ||
-	    store_has_many_cuts(v->store))
+	    store_has_many_cuts(v->store) || s->has_failed_sync)
 		return 0;
 	if (s->removal_id == rm.snapshot->id)
 		rm.after = s->removal_after;

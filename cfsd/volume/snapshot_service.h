@@ -53,6 +53,7 @@ struct snapshot_service {
 
 	struct block_saver saver;
 	struct shadow_place syncing_to; /* shadow 0: no sync is under way */
+	bool has_failed_sync; /* so keys `p` remain, and the next primary must find their blocks */
 
 	/* The record that removed a snapshot, until it is durable; 0: none. A power loss could
 	 * bring that snapshot back, so nothing may overwrite its blocks. */

@@ -14,6 +14,9 @@ fi
 timeout 1200 "$sim" --seeds "1-$((1 + seeds / 20))" --scenario snapshots+object-ambush
 timeout 1200 "$sim" --seeds "1-$((1 + seeds / 40))" --scenario objects+upgrade
 timeout 1200 "$sim" --seeds "1-$((1 + seeds / 8))" --scenario objects+crossed
+# The last replica cannot sync the blocks that it saves for a snapshot, and they stay pending.
+timeout 1200 "$sim" --seeds "1-$((10 + seeds / 50))" --scenario objects+snapshots+failing-disks/contents
+timeout 1200 "$sim" --seed 879829390
 # Logs that lose their ends take rows back, after the backing files have given up the bytes.
 timeout 1200 "$sim" --seeds "1-$((1 + seeds / 16))" --scenario objects+crossed/log,bad-sector,log,bad-sector
 # A restored replica of an idle data volume lacks only the note of what is committed.

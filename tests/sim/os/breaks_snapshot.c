@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Broken rules of snapshots (docs/design/snapshots.md). */
 #include "cfsd/clients/tenure_io.h"
+#include "cfsd/objects/job.h"
 #include "cfsd/replica/sync.h"
 #include "cfsd/snapshot/creation.h"
 #include "tests/sim/objects/objects.h"
 #include "tests/sim/os/breaks.h"
+#include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"
 
 /* ---- syncs ---- */
@@ -39,6 +41,27 @@ int __wrap_overwrite_recover(const struct snapshots *all, bool gives_up, struct 
 	if (!breaks_on(PENDING_TRUSTED))
 		return __real_overwrite_recover(all, gives_up, pos, txn);
 	return forget_pending(all->live, txn);
+}
+
+static bool has_pending_key(const struct fs_view *live)
+{
+	VIEW_SCAN(s, live, KEY_KIND(META_PENDING), VIEW_SAME_KIND);
+
+	return view_next(&s);
+}
+
+/* The next primary would find the saved blocks neither in the file nor in the shadow. */
+WRAPS(job_may_replace_blocks);
+bool __wrap_job_may_replace_blocks(const struct volume *v)
+{
+	const bool may = __real_job_may_replace_blocks(v);
+
+	os_self->is_watched = true;
+	if (may && has_pending_key(store_view(v->store)))
+		sim_fail(&((struct node *)os_self)->run->sim,
+			 "data moves into an object while saved blocks are pending");
+	os_self->is_watched = false;
+	return may;
 }
 
 /* ---- delegations ---- */

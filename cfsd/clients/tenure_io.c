@@ -355,16 +355,23 @@ static int adopt(struct volume *v, const struct msg_ship_req *m)
 
 /*
  * A read error may pass or lead to a repair, and a block must be repaired before a part of it is changed. The mount has acknowledged
- * these changes, so it is made to send them again for a while. BUILT: what became of the transaction.
+ * these changes, so it is made to send them again: for a while, or until the replica that may have the block answers or is
+ * removed. BUILT: what became of the transaction.
  */
 static bool must_come_again(struct request *rq, struct tenure *t, int built)
 {
 	uint64_t now = volume_now_ms(rq->v);
-	bool waits;
+	bool is_held, waits;
 
 	rq->missing_ms = t->waiting_ms ? t->waiting_ms : now;
-	waits = built < 0 ? built == -EIO && store_is_unreadable(rq->v->store) : repair_holds_back(rq) && repair_is_coming(rq);
+	is_held = built >= 0 && repair_holds_back(rq);
+	waits = built < 0 ? built == -EIO && store_is_unreadable(rq->v->store) : is_held && repair_is_coming(rq);
 	waits &= now < rq->missing_ms + SHIP_WAIT_MS;
+	if (is_held && repair_awaits_absent(rq->v)) {
+		waits = true;
+		/* A recall must not fence the mount for this delay. */
+		t->nr_renewals = 0;
+	}
 	t->waiting_ms = waits ? rq->missing_ms : 0;
 	return waits;
 }

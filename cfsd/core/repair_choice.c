@@ -10,6 +10,12 @@ bool repair_accepts(uint64_t stored, struct repair_offer offer, uint64_t *ret_su
 		*ret_sum = stored;
 		return true;
 	}
+	/* No checksum says which version is ours, and after a loss of writes any of them is right.
+	 */
+	if (stored == CHECKSUM_BAD && offer.may_replace_unsynced && offer.claimed > CHECKSUM_BAD) {
+		*ret_sum = offer.claimed;
+		return true;
+	}
 	if (!offer.is_current || (checksum_is_real(stored) && !checksum_is_real(offer.claimed)))
 		return false;
 	*ret_sum = offer.claimed;

@@ -13,6 +13,9 @@ struct repair_offer {
 	uint64_t actual; /* the hash of its bytes */
 	uint64_t claimed; /* the checksum that came with it */
 	bool is_current; /* that replica is whole, and has read it at our position */
+	/* That replica has everything that was synced, and we have lost writes since ours changed.
+	 */
+	bool may_replace_unsynced;
 };
 
 /* Does it replace our block, which fails the checksum STORED? *RET_SUM: the one to store then. */

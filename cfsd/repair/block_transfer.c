@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "cfsd/store/damage.h"
+#include "cfsd/store/dirty.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "fs/inode/inode.h"
@@ -230,7 +231,35 @@ int transfer_build(struct store *s, size_t nr, struct wire_blob known, struct wi
 	return r;
 }
 
-int transfer_build_unchecked(struct store *s, size_t nr, struct wire_writer *out,
+struct block_place {
+	uint64_t ino, end;
+};
+
+static int is_marked(void *ctx, uint64_t ino, uint64_t from)
+{
+	const struct block_place *block = ctx;
+
+	return ino == block->ino && from < block->end;
+}
+
+static uint64_t own_sum(struct store *s, uint64_t ino, uint64_t block, const uint8_t *bytes)
+{
+	struct block_place place = { ino, (block + 1) * BLOCK_SIZE };
+	struct block_check check;
+	struct checksum_row row;
+
+	if (checksum_row_load(store_checksums(s), ino, block / CHUNK_BLOCKS, &row) < 0)
+		return CHECKSUM_NONE;
+	check = checksum_check(store_checksums(s), &row, block * BLOCK_SIZE, bytes);
+	if (check.state == BLOCK_GOOD)
+		return check.sum;
+	if (check.state > BLOCK_UNCERTAIN ||
+	    (check.state == BLOCK_UNCERTAIN && !dirty_walk(store_dirty(s), is_marked, &place)))
+		return CHECKSUM_NONE;
+	return CHECKSUM_UNCERTAIN;
+}
+
+int transfer_build_unchecked(struct store *s, size_t nr, bool with_sums, struct wire_writer *out,
 			     struct transfer *t)
 {
 	uint8_t *p = wire_reserve(out, nr * (9 + BLOCK_SIZE));
@@ -240,7 +269,10 @@ int transfer_build_unchecked(struct store *s, size_t nr, struct wire_writer *out
 	if (n < 0)
 		return (int)n;
 	memset(p, TRANSFER_DATA, nr);
-	memset(p + nr, 0, 8 * nr);
+	for (size_t i = 0; i < nr; i++)
+		put_le64(p + nr + 8 * i,
+			 with_sums ? own_sum(s, t->ino, t->first + i, p + 9 * nr + i * BLOCK_SIZE) :
+				     CHECKSUM_NONE);
 	t->kinds = (struct wire_blob){ p, (uint32_t)nr };
 	t->sums = (struct wire_blob){ p + nr, (uint32_t)(8 * nr) };
 	t->data = (struct wire_blob){ p + 9 * nr, (uint32_t)(nr * BLOCK_SIZE) };
@@ -288,6 +320,26 @@ static int keep_good_blocks(struct store *s, uint64_t ino, uint64_t first, size_
 			sums[i] = check.sum;
 	}
 	return 0;
+}
+
+/* These blocks were compared by their checksums alone. One that fails its own must not lose it. */
+static int keep_sums_of_damage(struct store *s, uint64_t ino, uint64_t first, size_t nr,
+			       uint64_t *sums)
+{
+	const struct checksums *c = store_checksums(s);
+	int r = 0;
+
+	for (size_t i = 0; !r && i < nr; i++) {
+		uint64_t ours = CHECKSUM_NONE;
+
+		if (!checksum_is_real(sums[i]))
+			r = checksums_get(c, ino, first + i, 1, &ours);
+		if (checksum_is_real(ours) && hash_block(c, ino, first + i) != ours) {
+			sums[i] = ours;
+			damage_note(store_damage(s), ino, first + i, BLOCK_BAD);
+		}
+	}
+	return r;
 }
 
 /*
@@ -359,7 +411,9 @@ int transfer_install(struct store *s, const struct transfer *t, uint64_t size,
 			r = base == TRANSFER_BASE_SAME_STAMP ?
 				    keep_good_blocks(s, t->ino, t->first + i, run, sums + i) :
 				    0;
-		} else if (kinds[i] != TRANSFER_SAME && base != TRANSFER_BASE_NONE) {
+		} else if (kinds[i] == TRANSFER_SAME) {
+			r = keep_sums_of_damage(s, t->ino, t->first + i, run, sums + i);
+		} else if (base != TRANSFER_BASE_NONE) {
 			r = d->ops->punch(d, t->ino, off, run * BLOCK_SIZE);
 		}
 		if (!r)
@@ -376,13 +430,40 @@ int transfer_replace_block(struct store *s, uint64_t ino, uint64_t block, const 
 			   size_t len, uint64_t sum)
 {
 	struct data *d = store_data(s);
-	bool is_real = checksum_is_real(sum);
-	/* If the write fails, the old bytes must fail a confirmed checksum. */
-	int r = is_real ? checksums_put(store_checksums(s), ino, block, 1, &sum) : 0;
+	uint64_t old = CHECKSUM_NONE;
+	int r = checksums_get_stored(store_checksums(s), ino, block, 1, &old);
+	const bool is_sum_first = checksum_is_real(sum) && old != CHECKSUM_BAD;
 
+	/* If the write fails, the old bytes must fail a confirmed checksum. */
+	if (!r && is_sum_first)
+		r = checksums_put(store_checksums(s), ino, block, 1, &sum);
 	if (!r && len)
 		r = write_blocks(d, ino, bytes, len, block * BLOCK_SIZE);
-	return r < 0 || is_real ? r : checksums_put(store_checksums(s), ino, block, 1, &sum);
+	/* After a power loss, the damage would pass for the unsynced write that has met it. */
+	if (!r && old == CHECKSUM_BAD)
+		r = d->ops->sync(d, ino);
+	return r < 0 || is_sum_first ? r : checksums_put(store_checksums(s), ino, block, 1, &sum);
+}
+
+int transfer_doubt_block(struct store *s, uint64_t ino, uint64_t block, const void *bytes,
+			 size_t len)
+{
+	const size_t index = block % CHUNK_BLOCKS;
+	struct data *d = store_data(s);
+	struct checksum_row row;
+	BATCH_SCOPE(b);
+	int r = write_blocks(d, ino, bytes, len, block * BLOCK_SIZE) ?: d->ops->sync(d, ino);
+
+	r = r ?: checksum_row_load(store_checksums(s), ino, block / CHUNK_BLOCKS, &row);
+	if (r)
+		return r;
+	checksum_row_set(&row, index, row.sums[index]);
+	row.unconfirmed |= UINT64_C(1) << index;
+	r = checksum_row_save(store_checksums(s), &row, &b) ?:
+							      meta_commit(store_meta(s), &b, false);
+	if (!r)
+		damage_note(store_damage(s), ino, block, BLOCK_UNCERTAIN);
+	return r;
 }
 
 /* Clears the checksums from block FIRST up to block LAST, within the chunk of FIRST. */

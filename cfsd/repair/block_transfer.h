@@ -65,8 +65,12 @@ bool transfer_get_known(const struct known_sums *k, uint64_t first, uint32_t *re
  */
 int transfer_build(struct store *s, size_t nr, struct wire_blob known, struct wire_writer *out,
 		   struct transfer *t);
-/* The same for a replica whose checksums prove nothing: all NR blocks as they are, without any. */
-int transfer_build_unchecked(struct store *s, size_t nr, struct wire_writer *out,
+/*
+ * The same for a replica that is out of sync: all NR blocks as they are. WITH_SUMS, those that
+ * match their checksums get them, and the others that are not known to be damaged get
+ * CHECKSUM_UNCERTAIN.
+ */
+int transfer_build_unchecked(struct store *s, size_t nr, bool with_sums, struct wire_writer *out,
 			     struct transfer *t);
 /* Does T have the right lengths, at most NR blocks, and data that matches its checksums? */
 bool transfer_is_valid(const struct transfer *t, size_t nr);
@@ -84,6 +88,9 @@ int transfer_install(struct store *s, const struct transfer *t, uint64_t size,
 /* For a repair: replaces one block, of which the file has LEN bytes. */
 int transfer_replace_block(struct store *s, uint64_t ino, uint64_t block, const void *bytes,
 			   size_t len, uint64_t sum);
+/* Gives a damaged block other bytes, which count as an unsynced write: it becomes undecided. */
+int transfer_doubt_block(struct store *s, uint64_t ino, uint64_t block, const void *bytes,
+			 size_t len);
 /* Empties the file from block FIRST up to byte END, which may be UINT64_MAX. */
 int transfer_erase(struct store *s, uint64_t ino, uint64_t first, uint64_t end);
 /* Cuts the file off at SIZE, after its last block has come. *RET_LENGTH: of the backing file. */

@@ -35,28 +35,48 @@ static uint64_t first_offset(struct chunk_id id, uint64_t blocks)
 	return id.chunk * CHUNK_SIZE + (uint64_t)__builtin_ctzll(blocks) * BLOCK_SIZE;
 }
 
+/* The node whose version may replace any block that has CHECKSUM_BAD here; 0: none. */
+static uint32_t donor_of_unsynced(struct volume *v)
+{
+	return v->repairing.has_recovered && !store_damage(v->store)->has_spoiled ?
+		       v->repairing.predecessor :
+		       0;
+}
+
 /* ---- requests ---- */
 
-static void check_block_at(struct store *s, uint64_t ino, uint64_t off)
+/* A power loss could still bring its damage back. */
+static bool is_unsynced(const struct volume *v, struct chunk_id id)
 {
+	return id.ino && id.ino == v->repairing.unsynced.ino &&
+	       id.chunk == v->repairing.unsynced.chunk;
+}
+
+static void check_block_at(struct volume *v, uint64_t ino, uint64_t off)
+{
+	const struct chunk_id id = { ino, off / CHUNK_SIZE };
 	uint8_t bytes[BLOCK_SIZE];
 	struct block_check check;
 
-	if (off % BLOCK_SIZE)
-		store_read_blocks(s, ino, off / BLOCK_SIZE, 1, bytes, &check);
+	if (off % BLOCK_SIZE && is_unsynced(v, id))
+		store_damage(v->store)->refused = id;
+	else if (off % BLOCK_SIZE)
+		store_read_blocks(v->store, ino, off / BLOCK_SIZE, 1, bytes, &check);
 }
 
 /* Checks the blocks of which the transaction changes only a part. */
-static void check_edges(struct store *s, const struct txn *txn)
+static void check_edges(struct volume *v)
 {
+	const struct txn *txn = &v->txn;
 	struct extent e;
 
 	for (size_t pos = 0; extent_next(txn->extents.buf, txn->extents.len, &pos, &e) > 0;) {
 		if (e.kind == EXTENT_REMOVE || e.kind == EXTENT_RESERVE)
 			continue;
-		check_block_at(s, e.ino, e.off);
-		if (e.kind != EXTENT_TRUNCATE && blocks_of(e.off) != blocks_of(e.off + e.len))
-			check_block_at(s, e.ino, e.off + e.len);
+		check_block_at(v, e.ino, e.off);
+		if (e.kind != EXTENT_TRUNCATE && e.kind != EXTENT_APPEND &&
+		    blocks_of(e.off) != blocks_of(e.off + e.len))
+			check_block_at(v, e.ino, e.off + e.len);
 	}
 }
 
@@ -65,19 +85,32 @@ static bool may_repair_refused(struct volume *v)
 {
 	const struct damaged_chunk *c = damage_of(v, store_damage(v->store)->refused);
 
-	return c && !c->attempts.is_lost;
+	return (c && !c->attempts.is_lost) || is_unsynced(v, store_damage(v->store)->refused);
+}
+
+bool repair_awaits_absent(struct volume *v)
+{
+	struct damaged_chunk *c = damage_of(v, store_damage(v->store)->refused);
+
+	if (!c || c->attempts.are_all_asked || repl_config(v->repl)->nr_members == 1)
+		return false;
+	if (c->attempts.failed_ms && !c->is_wait_logged)
+		log_warn("fs",
+			 "%s: a mount's write-back to inode %" PRIu64
+			 " waits for a damaged block that only an absent replica may have: "
+			 "bring that replica back, or remove it",
+			 v->name, c->id.ino);
+	c->is_wait_logged |= c->attempts.failed_ms != 0;
+	return true;
 }
 
 bool repair_holds_back(struct request *r)
 {
 	struct volume *v = r->v;
 	const struct config_fs *fs = repl_config(v->repl);
-	const bool are_all_in_sync = fs->nr_in_sync == fs->nr_members;
 
-	if (are_all_in_sync && !store_damage(v->store)->chunks)
-		return false;
-	check_edges(v->store, &v->txn);
-	if (are_all_in_sync)
+	check_edges(v);
+	if (fs->nr_in_sync == fs->nr_members)
 		return repair_is_coming(r);
 	return (undecided_may_exist(v) && store_damage(v->store)->undecided.ino) ||
 	       repair_is_coming(r) || may_repair_refused(v);
@@ -86,7 +119,7 @@ bool repair_holds_back(struct request *r)
 bool repair_holds_back_job(struct volume *v)
 {
 	store_damage(v->store)->refused.ino = 0;
-	check_edges(v->store, &v->txn);
+	check_edges(v);
 	return may_repair_refused(v);
 }
 
@@ -104,11 +137,18 @@ bool repair_is_coming(struct request *r)
 {
 	struct volume *v = r->v;
 	const struct damage *d = store_damage(v->store);
-	const struct damaged_chunk *c = damage_of(v, d->undecided.ino ? d->undecided : d->refused);
+	struct damaged_chunk *c = damage_of(v, d->undecided.ino ? d->undecided : d->refused);
 	bool is_urgent;
 
+	if (is_unsynced(v, d->refused))
+		return true;
 	if (!c)
 		return false;
+	/* That node knows its own blocks only from now on, and the answer to R overwrites that. */
+	if (r->kind->type == MSG_copy_blocks && !r->missing_ms && donor_of_unsynced(v)) {
+		v->repairing.round.asked &= ~source_bit(v, donor_of_unsynced(v));
+		c->attempts.failed_ms = 0;
+	}
 	if (d->undecided.ino ? !is_worth_deciding(r, c, &is_urgent) :
 			       !source_is_worth_waiting(r, &c->attempts, &is_urgent))
 		return false;
@@ -152,7 +192,10 @@ static void synced(void *ctx, int status)
 	struct volume *v = ctx;
 
 	v->repairing.is_busy = false;
+	v->repairing.unsynced.ino = 0;
 	loss_check(v, status);
+	if (v->serves)
+		request_retry_all(v, WAIT_ROOM);
 }
 
 /* After a power loss these blocks would otherwise pass for unsynced writes, and be served. */
@@ -194,9 +237,11 @@ static int sync_file(struct store *s, void *ctx)
 }
 
 /* 1: the block is replaced; 0: the other replica's is no better. */
-static int take_block(struct store *s, uint64_t ino, uint64_t block, const uint8_t *bytes,
-		      struct repair_offer offer)
+static int take_block(struct volume *v, const struct damaged_chunk *c, uint64_t block,
+		      const uint8_t *bytes, struct repair_offer offer)
 {
+	const uint64_t ino = c->id.ino;
+	struct store *s = v->store;
 	uint64_t ours = CHECKSUM_NONE, off = block * BLOCK_SIZE, sum;
 	uint8_t visible[BLOCK_SIZE] = { 0 };
 	struct inode in;
@@ -211,18 +256,27 @@ static int take_block(struct store *s, uint64_t ino, uint64_t block, const uint8
 	len = (size_t)MIN(BLOCK_SIZE, in.size - MIN(off, in.size));
 	memcpy(visible, bytes, len);
 	offer.actual = checksum_of(visible);
-	if (!repair_accepts(ours, offer, &sum))
-		return 0;
-	r = transfer_replace_block(s, ino, block, visible, len, sum);
-	return r < 0 ? r : 1;
+	if (offer.may_replace_unsynced && checksum_is_real(offer.claimed))
+		offer.claimed = offer.actual;
+	if (repair_accepts(ours, offer, &sum)) {
+		if (sum == CHECKSUM_UNCERTAIN && v->serves)
+			undecided_warn(v, ino, off);
+		return transfer_replace_block(s, ino, block, visible, len, sum) ?: 1;
+	}
+	/* The former primary had a write that this replica lacks, or the other way round. */
+	if (offer.may_replace_unsynced && offer.claimed > CHECKSUM_BAD && len &&
+	    !(c->undecided >> block % CHUNK_BLOCKS & 1) && undecided_may_exist(v) &&
+	    in.stamp.epoch < v->repairing.takeover_epoch)
+		return transfer_doubt_block(s, ino, block, visible, len);
+	return 0;
 }
 
 /* Adds to *TAKEN a bit for each block of C that is replaced. */
-static int take_blocks(struct store *s, const struct damaged_chunk *c, const struct transfer *t,
-		       bool is_current, uint64_t *taken)
+static int take_blocks(struct volume *v, const struct damaged_chunk *c, const struct transfer *t,
+		       struct repair_offer offer, uint64_t *taken)
 {
 	static const uint8_t zeros[BLOCK_SIZE];
-	const struct block_watch *w = &store_damage(s)->watches[WATCH_REPAIR];
+	const struct block_watch *w = &store_damage(v->store)->watches[WATCH_REPAIR];
 	const uint8_t *kinds = t->kinds.p, *data = t->data.p;
 	int r = 0;
 
@@ -235,9 +289,8 @@ static int take_blocks(struct store *s, const struct damaged_chunk *c, const str
 		if (!(c->blocks & bit) || w->is_changed[i] || kinds[i] == TRANSFER_DAMAGED ||
 		    kinds[i] == TRANSFER_SAME)
 			continue;
-		r = take_block(s, t->ino, t->first + i, bytes,
-			       (struct repair_offer){ .claimed = transfer_sum(t, i),
-						      .is_current = is_current });
+		offer.claimed = transfer_sum(t, i);
+		r = take_block(v, c, t->first + i, bytes, offer);
 		if (r > 0)
 			*taken |= bit;
 	}
@@ -272,6 +325,8 @@ static void note_repaired(struct volume *v, struct damaged_chunk *c, uint64_t bl
 			 file_service_node(v->svc, node));
 	damage_count_replaced(store_damage(v->store), c, blocks);
 	v->repairing.is_busy = errand_work(v, sync_file, synced, v) == 0;
+	if (v->repairing.is_busy)
+		v->repairing.unsynced = c->id;
 	clear_blocks(v, c, blocks);
 }
 
@@ -280,13 +335,16 @@ static void take_answer(struct volume *v, struct damaged_chunk *c, const struct 
 {
 	const struct block_watch *w = &store_damage(v->store)->watches[WATCH_REPAIR];
 	struct transfer t = { w->ino, w->first, rep->kinds, rep->sums, rep->data };
-	bool is_current = source_is_current(v, e, rep->pos);
+	const struct repair_offer offer = {
+		.is_current = source_is_current(v, e, rep->pos),
+		.may_replace_unsynced = e->node == donor_of_unsynced(v),
+	};
 	uint64_t taken = 0;
 	int r;
 
 	if (!transfer_is_valid(&t, CHUNK_BLOCKS - w->first % CHUNK_BLOCKS))
 		return;
-	r = take_blocks(v->store, c, &t, is_current, &taken);
+	r = take_blocks(v, c, &t, offer, &taken);
 	if (r < 0) {
 		fail_here(v, c, r);
 		return;
@@ -294,7 +352,7 @@ static void take_answer(struct volume *v, struct damaged_chunk *c, const struct 
 	v->repairing.round.answered |= source_bit(v, e->node);
 	if (is_outdated(w, c))
 		v->repairing.round = (struct source_round){ 0 };
-	else if (taken != c->blocks && is_current)
+	else if (taken != c->blocks && offer.is_current)
 		v->repairing.round.nr_lacking++;
 	if (taken)
 		note_repaired(v, c, taken, e->node);
@@ -380,6 +438,29 @@ void repair_retry_all(struct volume *v)
 	v->repairing.is_due = true;
 }
 
+void repair_note_config(struct volume *v, const struct config_fs *fs)
+{
+	const struct config_fs *old = repl_config(v->repl);
+	const uint32_t self = v->svc->conf.self;
+
+	if (fs->server == old->server && fs->epoch <= old->epoch + 1)
+		return;
+	v->repairing.takeover_epoch = fs->epoch;
+	v->repairing.has_recovered = false;
+	v->repairing.predecessor = fs->server == self && fs->epoch == old->epoch + 1 &&
+						   config_fs_in_sync(old, self) ?
+					   old->server :
+					   0;
+}
+
+/* The predecessor lacks what was synced after the takeover. */
+void repair_note_recovery(struct volume *v, uint64_t epoch)
+{
+	v->repairing.has_recovered = epoch == v->repairing.takeover_epoch &&
+				     store_position(v->store).epoch < epoch;
+	store_damage(v->store)->has_spoiled = false;
+}
+
 void repair_tick(struct volume *v)
 {
 	undecided_tick(v);
@@ -426,6 +507,12 @@ bool repair_step(struct volume *v)
 
 /* ---- answering ---- */
 
+/* Of a replica that is not whole: do its checksums tell damage from lost writes? */
+static bool has_own_sums(struct volume *v)
+{
+	return v->resync && !v->distrust && !v->has_only_some_inodes && !repl_is_restored(v->repl);
+}
+
 void repair_serve_blocks(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq,
 			 const void *msg)
 {
@@ -441,7 +528,7 @@ void repair_serve_blocks(struct volume *v, struct rpc_conn *conn, struct rpc_req
 	else if (!m->ino || !m->nr || m->nr > CHUNK_BLOCKS || m->first > blocks_of(INODE_SIZE_MAX))
 		r = -EINVAL;
 	else if (!is_whole)
-		r = transfer_build_unchecked(v->store, m->nr, &out, &t);
+		r = transfer_build_unchecked(v->store, m->nr, has_own_sums(v), &out, &t);
 	else
 		r = transfer_build(v->store, m->nr, (struct wire_blob){ 0 }, &out, &t);
 	rpc_reply(rq, r,

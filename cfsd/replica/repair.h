@@ -12,13 +12,18 @@
  * R has run, and its changes are in v->txn. Must it count as failed with EIO? That is so if it has
  * met an undecided block. It is also so if it changes a part of a damaged block that another
  * replica may have: without its checksum, the block could no longer be taken from a replica that is
- * out of sync, or that loses power. While all are in sync, it looks only if damage is known.
+ * out of sync, or that loses power.
  */
 bool repair_holds_back(struct request *r);
-/* The same for the changes of a background job. It always looks, because no program waits. */
+/* The same for the changes of a background job. */
 bool repair_holds_back_job(struct volume *v);
 /* R has failed with EIO. Was that for a damaged block, and shall R wait for its repair? */
 bool repair_is_coming(struct request *r);
+/* Was that for a damaged block which a replica may have that does not answer? */
+bool repair_awaits_absent(struct volume *v);
+/* Before the replication core hears of FS, and before a recovery begins. */
+void repair_note_config(struct volume *v, const struct config_fs *fs);
+void repair_note_recovery(struct volume *v, uint64_t epoch);
 /* Another replica can be asked now, or can now give blocks that have no checksum here. */
 void repair_retry_all(struct volume *v);
 void repair_tick(struct volume *v);

@@ -104,6 +104,8 @@ bool source_fail(struct volume *v, const struct source_round *round, struct heal
 	a->failed_ms = now;
 	a->next_ms = now + MIN(MAX(now - a->first_ms, RETRY_MIN_MS), RETRY_MAX_MS);
 	a->is_lost = round->nr_lacking + 1 == repl_config(v->repl)->nr_members;
+	a->are_all_asked = (size_t)__builtin_popcount(round->answered) + 1 >=
+			   repl_config(v->repl)->nr_members;
 	if (v->serves)
 		request_retry_all(v, WAIT_ROOM);
 	if (v->serves && a->is_lost && !was_lost)

@@ -28,7 +28,8 @@ void undecided_tick(struct volume *v)
 	const struct config_fs *fs = repl_config(v->repl);
 
 	/* A complete resync has read every block, and so has decided them all. */
-	if (v->serves && source_is_trusted(v) && (fs->nr_in_sync > 1 || fs->nr_members == 1))
+	if (v->serves && source_is_trusted(v) && !v->repairing.unsynced.ino &&
+	    (fs->nr_in_sync > 1 || fs->nr_members == 1))
 		damage_end_doubt(store_damage(v->store), store_meta(v->store));
 	if (undecided_may_exist(v))
 		note_seen(v);
@@ -50,6 +51,16 @@ static int mark_uncertain(struct store *s, const struct damaged_chunk *c, bool s
 	return r < 0 ? r : meta_commit(store_meta(s), &b, sync);
 }
 
+void undecided_warn(struct volume *v, uint64_t ino, uint64_t off)
+{
+	log_warn("fs",
+		 "%s: inode %" PRIu64 " differs from its checksum at byte %" PRIu64
+		 " on every replica that answers, probably because of an unsynced write; using the "
+		 "bytes on disk",
+		 v->name, ino, off);
+	data_loss_warn_uncertain(v);
+}
+
 int undecided_keep(struct volume *v, const struct damaged_chunk *c,
 		   const struct source_round *round)
 {
@@ -67,12 +78,8 @@ int undecided_keep(struct volume *v, const struct damaged_chunk *c,
 	r = mark_uncertain(v->store, c, silent != 0);
 	if (r < 0)
 		return r;
-	log_warn("fs",
-		 "%s: inode %" PRIu64 " differs from its checksum at byte %" PRIu64
-		 " on every replica that answers, probably because of an unsynced write; using the "
-		 "bytes on disk",
-		 v->name, c->id.ino,
-		 c->id.chunk * CHUNK_SIZE + (uint64_t)__builtin_ctzll(c->undecided) * BLOCK_SIZE);
-	data_loss_warn_uncertain(v);
+	undecided_warn(v, c->id.ino,
+		       c->id.chunk * CHUNK_SIZE +
+			       (uint64_t)__builtin_ctzll(c->undecided) * BLOCK_SIZE);
 	return 1;
 }

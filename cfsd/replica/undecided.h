@@ -16,5 +16,7 @@ void undecided_tick(struct volume *v);
 /* ROUND has not brought C's undecided blocks. 1: they keep their bytes; 0: not yet; -errno. */
 int undecided_keep(struct volume *v, const struct damaged_chunk *c,
 		   const struct source_round *round);
+/* Reports that the block at OFF is served without a matching checksum. */
+void undecided_warn(struct volume *v, uint64_t ino, uint64_t off);
 
 #endif

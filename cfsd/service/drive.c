@@ -123,6 +123,7 @@ static int run_action(struct volume *v, const struct repl_action *a, const struc
 		sync_member(v, a->node, a->pos.lsn);
 		break;
 	case REPL_ACT_RECOVER:
+		repair_note_recovery(v, a->epoch);
 		recover_start(v, a->epoch);
 		break;
 	case REPL_ACT_ATTACH:
@@ -392,6 +393,7 @@ void drive_lease(struct volume *v)
 
 void drive_config(struct volume *v, const struct config_fs *fs)
 {
+	repair_note_config(v, fs);
 	volume_post(v, (struct repl_event){ .type = REPL_EV_CONFIG, .fs = fs });
 	snprintf(v->name, sizeof(v->name), "%s", fs->name);
 	pump(v);

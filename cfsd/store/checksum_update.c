@@ -137,6 +137,7 @@ static int patch_block(struct checksum_update *u, const struct patch *p)
 	len = load_block(u, r, block, bytes);
 	rest = check_rest(u, r, p, bytes, len);
 	state = combine(rest, p->state);
+	u->has_met_damage |= rest == BLOCK_BAD && r->row.sums[index] != CHECKSUM_BAD;
 	damage_note(u->damage, p->ino, block, state);
 	memcpy(bytes + p->off % BLOCK_SIZE, p->bytes, p->len);
 	/* Bytes that are lost or not at hand are zeros here, and must not make the block look
@@ -345,8 +346,12 @@ int checksum_update_finish(struct checksum_update *u, const void *extents, size_
 
 	while (!status && (status = extent_next(extents, len, &pos, &e)) > 0)
 		status = e.kind == EXTENT_RESERVE ? note_reserve(u, &e, b) : 0;
-	for (const struct changed_row *r = u->rows; !status && r; r = r->hh.next)
+	for (const struct changed_row *r = u->rows; !status && r; r = r->hh.next) {
+		for (uint64_t left = r->changed; left; left &= left - 1)
+			u->damage->has_spoiled |= r->row.sums[__builtin_ctzll(left)] ==
+						  CHECKSUM_BAD;
 		status = checksum_row_save(u->checksums, &r->row, b);
+	}
 	return status;
 }
 

@@ -13,6 +13,7 @@ struct checksum_update {
 	const struct checksums *checksums;
 	struct damage *damage;
 	struct changed_row *rows;
+	bool has_met_damage; /* a block has lost its checksum that way */
 };
 
 /* For each extent in turn, before the list of cuts hears of it. E's bytes stay borrowed. */

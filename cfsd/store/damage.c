@@ -42,6 +42,7 @@ int damage_begin_doubt(struct damage *d, struct meta *m, bool has_old_sums)
 	uint8_t val = has_old_sums || d->doubt == DOUBT_OLD_SUMS ? DOUBT_OLD_SUMS : DOUBT_OPEN;
 	BATCH_SCOPE(b);
 
+	d->is_doubt_new = d->doubt == DOUBT_NONE;
 	d->doubt = val;
 	batch_put_key(&b, KEY_LOCAL(KIND_DOUBT, 0), &val, sizeof(val));
 	return meta_commit(m, &b, false);
@@ -55,7 +56,8 @@ int damage_end_doubt(struct damage *d, struct meta *m)
 		return 0;
 	d->doubt = DOUBT_NONE;
 	batch_del_key(&b, KEY_LOCAL(KIND_DOUBT, 0));
-	return meta_commit(m, &b, false);
+	/* Until this is durable, another power loss costs a comparison of all files. */
+	return meta_commit(m, &b, true);
 }
 
 /* An older version leaves these keys behind, but a repair first checks that a block is bad. */

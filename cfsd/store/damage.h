@@ -16,6 +16,7 @@ struct damaged_chunk {
 	uint64_t undecided; /* those of them that are only BLOCK_UNCERTAIN */
 	uint64_t saved; /* those that its key lists */
 	struct heal_attempts attempts;
+	bool is_wait_logged;
 	UT_hash_handle hh;
 };
 
@@ -39,9 +40,11 @@ enum damage_doubt {
 struct damage {
 	struct meta *meta;
 	enum damage_doubt doubt;
+	bool is_doubt_new; /* the recovery that runs has found none */
 	struct chunk_id undecided; /* the last in which such a block was met; ino 0: none */
 	struct damaged_chunk *chunks; /* the one that has waited longest first */
 	bool has_new_chunk; /* since the repair last looked */
+	bool has_spoiled; /* a record has given a block CHECKSUM_BAD; the repair resets this */
 	struct chunk_id refused; /* the last that has failed a read; ino 0: none */
 	bool has_met_unchecked; /* a read has returned bytes that no checksum confirms */
 	struct block_watch watches[NR_WATCHES];

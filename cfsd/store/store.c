@@ -554,6 +554,9 @@ bool store_has_true_marks(struct store *s)
 
 bool store_has_only_lost_power(struct store *s)
 {
+	/* The last recovery has dropped its marks, and the decisions on those blocks may be lost. */
+	if (s->damage.doubt != DOUBT_NONE && !s->damage.is_doubt_new)
+		return false;
 	return boot_note_load(s->meta) == BOOT_NOTE_OTHER_BOOT && store_has_true_marks(s) && !checksums_is_doubt_forbidden(s->meta);
 }
 
@@ -752,9 +755,9 @@ static int note_extent(struct store *s, const struct extent *e)
 }
 
 /* Into the record's batch: the checksums, and which data is to go. *ret_removes: that of whole inodes. */
-static int note_extents(struct store *s, const struct record *rec, bool *ret_removes)
+static int note_extents(struct store *s, const struct record *rec, bool *ret_removes, bool *ret_meets_damage)
 {
-	__attribute__((cleanup(checksum_update_release))) struct checksum_update sums = { &s->checksums, &s->damage, NULL };
+	__attribute__((cleanup(checksum_update_release))) struct checksum_update sums = { &s->checksums, &s->damage };
 	struct extent e;
 	size_t pos = 0;
 	int r;
@@ -770,13 +773,14 @@ static int note_extents(struct store *s, const struct record *rec, bool *ret_rem
 			return r;
 		*ret_removes |= e.kind == EXTENT_REMOVE;
 	}
+	*ret_meets_damage = sums.has_met_damage;
 	return r < 0 ? r : checksum_update_finish(&sums, rec->extents, rec->extents_len, &s->scratch);
 }
 
 /* After a record that notes a loss, the data of any file may differ between replicas. So it breaks the journal. */
 static int apply_checked(struct store *s, const struct record *rec, bool notes_loss)
 {
-	bool removes = false;
+	bool removes = false, meets_damage = false;
 	int r;
 
 	s->scratch.len = 0;
@@ -786,7 +790,7 @@ static int apply_checked(struct store *s, const struct record *rec, bool notes_l
 	if (!notes_loss)
 		key_journal_add(&s->journal, rec->prev, rec->pos, (struct wire_blob){ rec->batch, (uint32_t)rec->batch_len }, &s->scratch);
 	trims_defer_keys(&s->freeing.trims);
-	r = note_extents(s, rec, &removes);
+	r = note_extents(s, rec, &removes, &meets_damage);
 	r = trims_add_keys(&s->freeing.trims, &s->scratch) ?: r;
 	if (!r)
 		r = lengths_note(&s->lengths, rec->extents, rec->extents_len, rec->pos.lsn, &s->scratch);
@@ -800,8 +804,9 @@ static int apply_checked(struct store *s, const struct record *rec, bool notes_l
 		r = apply_extents(s, rec->extents, rec->extents_len, true);
 	if (!r)
 		r = fault_hit(FAULT_store_after_appends);
+	/* Without its record, that damage would pass for a lost write after a power loss. */
 	if (!r)
-		r = s->meta->ops->apply(s->meta, s->scratch.buf, s->scratch.len, false);
+		r = s->meta->ops->apply(s->meta, s->scratch.buf, s->scratch.len, meets_damage);
 	if (removes)
 		atomic_store(&s->freeing.removed, true);
 	if (!r)

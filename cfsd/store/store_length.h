@@ -22,6 +22,7 @@
 struct heal_attempts {
 	uint64_t first_ms, failed_ms, next_ms;
 	bool is_lost; /* every other replica lacked it in the last attempt */
+	bool are_all_asked; /* every other replica has answered in that attempt */
 };
 
 /* The bytes that a backing file has lost: one range, which may include some that it still has. */

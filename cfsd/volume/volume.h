@@ -159,6 +159,10 @@ struct repairing {
 	struct chunk_id wanted; /* a request waits for it; ino 0: none */
 	struct chunk_id chunk;	/* of the attempt under way */
 	uint64_t blocks;	/* of that chunk, which the round asks for */
+	struct chunk_id unsynced; /* its repair is not durable yet; ino 0: none */
+	uint32_t predecessor;	/* It served until `takeover_epoch`, with this replica in sync; 0: unknown. */
+	uint64_t takeover_epoch;
+	bool has_recovered;	/* from lost writes, right at that takeover */
 	struct source_round round;
 	uint64_t seen_ms[CONFIG_MEMBERS_MAX]; /* when each member was last connected (undecided.h) */
 };

@@ -46,6 +46,9 @@ timeout 1200 "$sim" --seed 81 --scenario crossed
 timeout 1200 "$sim" --seed 877 --scenario crossed
 timeout 1200 "$sim" --seed 200
 timeout 1200 "$sim" --seed 672265864
+timeout 1200 "$sim" --seeds "1-$((10 + ${CFS_SIM_SEEDS:-2000} / 20))" --scenario bit-rot-blackout/contents
+# A second blackout takes back the decision on a block that the first has torn.
+timeout 1200 "$sim" --seed 879829813
 # A power loss takes a write's record and leaves its bytes, and a mount still has the older bytes as a patch.
 timeout 1200 "$sim" --seed 274 --scenario objects+bit-rot-blackout/contents
 # A read of several pages waits for a tier that is down.

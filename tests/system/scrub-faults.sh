@@ -92,6 +92,27 @@ lab start node2
 eventually 60 "all replicas are in sync" all_in_sync
 text=$(on node3 cfs scrub --rate 1G) || fail "the block was not repaired: $text"
 
+step "a write-back to a part of such a block waits for that node, and so does a reader"
+on node3 sh -c 'seq 9999 | tee /tmp/patched >/cluster/patched && cfs sync'
+file=$(backing_file node3 /cluster/patched)
+lab kill node2 cfsd
+for node in node1 node3; do flip_byte "$node" "$file" 8192; done
+# The mount gets the file's delegation after a few writes. A write that comes earlier gives EIO.
+eventually 100 "the mount keeps the write" on node3 python3 -c 'import os, time
+for path in "/tmp/patched", "/cluster/patched":
+	fd = os.open(path, os.O_WRONLY)
+	for offset in [20000] * 20 + [9000]:
+		time.sleep(0.02)
+		os.pwrite(fd, b"new", offset)'
+on node1 sh -c 'md5sum </cluster/patched' >"$out/sum" &
+reader=$!
+sleep 12
+must_contain "the log" "$(lab log node1; lab log node3)" "waits for a damaged block"
+lab start node2
+wait "$reader" || fail "the reader has failed"
+must_be "the file" "$(cat "$out/sum")" "$(on node3 sh -c 'md5sum </tmp/patched')"
+eventually 60 "all replicas are in sync" all_in_sync
+
 step "lost files in another filesystem, with and without a mount"
 on node1 sh -c 'cd /cluster/other && mkdir d && seq 99999 >d/a && ln d/a d/b && cfs sync'
 file=$(backing_file node1 /cluster/other/d/a)

@@ -14,7 +14,7 @@ static uint16_t *cells_of(const struct state *s, uint64_t ino, uint64_t block, c
 }
 
 void history_decide(struct history *h, const struct state *now, uint64_t ino, uint64_t block,
-		    const void *bytes)
+		    const void *bytes, bool is_new)
 {
 	const struct model_inode *in = model_find(now->model, ino);
 	const struct state *recovery = NULL;
@@ -24,7 +24,7 @@ void history_decide(struct history *h, const struct state *now, uint64_t ino, ui
 		return;
 	memcpy(old, in->cells + block * PAGE_CELLS, sizeof(old));
 	for (const struct state *s = now; s && cells_of(s, ino, block, old); s = s->parent)
-		if (s->recovered)
+		if (s->recovered && !(is_new && recovery))
 			recovery = s;
 	for (size_t i = 0; recovery && i < h->nr_states; i++) {
 		uint16_t *cells = cells_of(h->states[i], ino, block, old);

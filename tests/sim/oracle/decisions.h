@@ -9,8 +9,9 @@
 
 #include "tests/sim/oracle/history.h"
 
-/* In the state NOW, an undecided block gets these BYTES. */
+/* In the state NOW, an undecided block gets these BYTES. IS_NEW: they were not on the disk at the
+ * last recovery, so no earlier one has left them. */
 void history_decide(struct history *h, const struct state *now, uint64_t ino, uint64_t block,
-		    const void *bytes);
+		    const void *bytes, bool is_new);
 
 #endif

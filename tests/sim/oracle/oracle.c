@@ -321,7 +321,7 @@ int __wrap_store_recover(struct store *s, uint64_t epoch)
 }
 
 /* Rows hide their part of the new block. */
-static void note_decision(struct store *s, uint64_t ino, uint64_t block, const void *bytes)
+static void note_decision(struct store *s, uint64_t ino, uint64_t block, const void *bytes, bool is_new)
 {
 	const struct fs_view view = objects_view(s);
 	const uint64_t off = block * BLOCK_SIZE;
@@ -340,7 +340,7 @@ static void note_decision(struct store *s, uint64_t ino, uint64_t block, const v
 	os_self->is_watched = false;
 	if (r < 0)
 		sim_fail(history->sim, "the rows of inode %" PRIu64 " cannot be read", ino);
-	history_decide(history, state_at(store_position(s)), ino, block, seen);
+	history_decide(history, state_at(store_position(s)), ino, block, seen, is_new);
 }
 
 WRAPS(transfer_replace_block);
@@ -348,12 +348,27 @@ int __wrap_transfer_replace_block(struct store *s, uint64_t ino, uint64_t block,
 {
 	const struct damaged_chunk *c = damage_find(store_damage(s), (struct chunk_id){ ino, block / CHUNK_BLOCKS });
 	bool is_undecided = c->undecided >> block % CHUNK_BLOCKS & 1;
+	uint64_t old = CHECKSUM_NONE;
 
+	/* If it was changed while damaged before a recovery, nobody has read it since, and it may get an older version. */
+	os_self->is_watched = true;
+	checksums_get_stored(store_checksums(s), ino, block, 1, &old);
+	os_self->is_watched = false;
+	is_undecided |= old == CHECKSUM_BAD && node_server(((struct node *)os_self)->run)->p.node_id == os_self->node_id;
 	if (is_undecided)
 		durable_note_change(s, ino);
 	if (is_undecided && is_judged(s))
-		note_decision(s, ino, block, bytes);
+		note_decision(s, ino, block, bytes, old == CHECKSUM_BAD);
 	return __real_transfer_replace_block(s, ino, block, bytes, len, sum);
+}
+
+WRAPS(transfer_doubt_block);
+int __wrap_transfer_doubt_block(struct store *s, uint64_t ino, uint64_t block, const void *bytes, size_t len)
+{
+	durable_note_change(s, ino);
+	if (is_judged(s))
+		note_decision(s, ino, block, bytes, true);
+	return __real_transfer_doubt_block(s, ino, block, bytes, len);
 }
 
 WRAPS(undecided_keep);
@@ -370,7 +385,7 @@ int __wrap_undecided_keep(struct volume *v, const struct damaged_chunk *c, const
 		is_kept = c->undecided >> i & 1 && checksums_read_raw(store_checksums(v->store), c->id.ino, block, 1, bytes) >= 0;
 		os_self->is_watched = false;
 		if (is_kept)
-			note_decision(v->store, c->id.ino, block, bytes);
+			note_decision(v->store, c->id.ino, block, bytes, false);
 	}
 	return r;
 }

@@ -7,7 +7,7 @@
 #include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"
 
-enum { FIRST_MS = 1200, LOOK_MS = 2, PATIENCE_MS = 4000, EXILE_MS = 6500, EVICTION_MS = 1900, QUICK_MS = 300, REPAIR_MS = 500 };
+enum { FIRST_MS = 1200, LOOK_MS = 2, PATIENCE_MS = 4000, EXILE_MS = 6500, EVICTION_MS = 1900, QUICK_MS = 300 };
 
 /* Returns the milliseconds until the next step, or NOT_YET to be asked again. */
 typedef int (*step_fn)(struct run *r);
@@ -175,12 +175,15 @@ static int await_dropped(struct run *r)
 	return config_fs_in_sync(fs_of(r), standby) && config_fs_in_sync(fs_of(r), server) ? NOT_YET : hurry(r, 100);
 }
 
-/* A blackout before the repair may lose the block (docs/scrub.md, "Limits"). */
-static int await_repairs(struct run *r)
+/* Where disks rot, a write meets damage, and the work ends when a replica has changed that block. */
+static int work_until_exposed(struct run *r)
 {
-	if (waited_ms > REPAIR_MS)
-		sim_fail(&r->sim, "a block that was changed while damaged is not repaired after %d ms", REPAIR_MS);
-	return rot_exposes_block() ? NOT_YET : 0;
+	if (!r->scenario.rots)
+		return work(r);
+	if (!waited_ms)
+		rot_ambush_write(r->sim.world.now + (unsigned)between(r, 0, 40) * MS);
+	hurry(r, 10);
+	return rot_has_exposed_block(LOOK_MS) || waited_ms > 80 ? 0 : NOT_YET;
 }
 
 static int darken_others(struct run *r)
@@ -413,7 +416,7 @@ static const step_fn plots[][STEPS_MAX + 1] = {
 	[PLOT_LAGGARD] = { shun_standby, await_dropped, kill_server, await_successor, heal },
 	[PLOT_REJOIN] = { kill_standby, await_dropped, await_whole, darken_others, await_standby_alone, darken_standby },
 	[PLOT_CASCADE] = { work, darken_others, await_standby_alone, darken_standby },
-	[PLOT_BLACKOUT] = { work, await_repairs, darken_others, darken_standby },
+	[PLOT_BLACKOUT] = { work_until_exposed, darken_others, darken_standby },
 	[PLOT_BROWNOUT] = { work, darken_others, kill_standby_for_long },
 	[PLOT_CUT_AND_POWER] = { work, cut_one_off, darken_others, go_on, maybe_kill_standby, heal },
 	[PLOT_EXILE] = { work, exile_looker, heal },

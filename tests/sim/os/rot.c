@@ -15,7 +15,6 @@
 #include "cfsd/replica/repair.h"
 #include "cfsd/replica/resync_prepare.h"
 #include "cfsd/store/checksum.h"
-#include "cfsd/store/damage.h"
 #include "cfsd/store/dirty.h"
 #include "cfsd/store/intent_file.h"
 #include "fs/inode/inode.h"
@@ -25,7 +24,7 @@
 #include "wire/scrub.h"
 
 enum { SCRUBBER = SIM_CLIENT(MACHINES_MAX) + 3 + SIM_NODES, FILES_PORT = 7481 };
-enum { CONNECT_MS = 1000, ANSWER_MS = 2000, AGAIN_MS = 100, FILES_MAX = 64 };
+enum { CONNECT_MS = 1000, ANSWER_MS = 2000, AGAIN_MS = 100, FILES_MAX = 64, AMBUSH_MS = 20 };
 
 struct rot {
 	struct process p;
@@ -39,7 +38,8 @@ struct rot {
 	enum { STORM, LAST_STOPPED, LAST_STARTED, LAST_CLEAN } phase;
 	struct disk_file *files[FILES_MAX];
 	size_t nr_files;
-	unsigned exposed; /* a bit for each node that has changed a damaged block */
+	uint64_t ambush_us; /* of rot_ambush_write(); 0: that has struck */
+	uint64_t exposed_us; /* when a node last saved a row with CHECKSUM_BAD */
 	struct node *dark; /* of an outage, until it begins its resync */
 };
 
@@ -126,11 +126,31 @@ static struct disk_file *find_twin(const struct node *n, const struct disk_file 
 		       NULL;
 }
 
+static uint64_t inode_of(const struct disk_file *f)
+{
+	return strtoull(strrchr(f->path, '/') + 1, NULL, 16);
+}
+
+/* Damages the block at OFF, which has these BYTES, on all nodes but GOOD. */
+static void damage_twins(const struct disk_file *f, uint64_t off, const uint8_t *bytes,
+			 const struct node *good)
+{
+	for (unsigned i = 0; i < SIM_NODES; i++) {
+		struct disk_file *twin = find_twin(good->run->nodes[i], f, off, bytes);
+
+		if (!twin || twin->disk == good->disk)
+			continue;
+		/* A replica can correct a single bit by itself. */
+		flip_bit(twin, off, off + BLOCK_SIZE);
+		flip_bit(twin, off + 1, off + BLOCK_SIZE);
+	}
+}
+
 /* Damages some blocks of N's file F on all nodes but GOOD, whose metadata reaches up to LSN. */
 static void damage_file(struct node *n, const struct disk_file *f, const struct node *good,
 			uint64_t lsn)
 {
-	uint64_t ino = strtoull(strrchr(f->path, '/') + 1, NULL, 16);
+	uint64_t ino = inode_of(f);
 	uint8_t bytes[BLOCK_SIZE];
 	struct block_check check;
 	struct inode in;
@@ -147,15 +167,7 @@ static void damage_file(struct node *n, const struct disk_file *f, const struct 
 		    check.state != BLOCK_GOOD || !find_twin(good, f, off, bytes) ||
 		    world_chance(n->p.w, 300000))
 			continue;
-		for (unsigned i = 0; i < SIM_NODES; i++) {
-			struct disk_file *twin = find_twin(n->run->nodes[i], f, off, bytes);
-
-			if (!twin || twin->disk == good->disk)
-				continue;
-			/* A replica can correct a single bit by itself. */
-			flip_bit(twin, off, off + BLOCK_SIZE);
-			flip_bit(twin, off + 1, off + BLOCK_SIZE);
-		}
+		damage_twins(f, off, bytes, good);
 	}
 }
 
@@ -171,28 +183,59 @@ void rot_after_recovery(struct node *n, const struct wire_logpos *survived)
 	}
 }
 
+void rot_ambush_write(uint64_t from_us)
+{
+	rot->ambush_us = from_us;
+}
+
+/* The primary N is about to make the change E. */
+static void ambush(struct node *n, const struct extent *e)
+{
+	const struct node *good = n->run->nodes[world_between(n->p.w, 0, SIM_NODES - 1)];
+	const uint64_t block = e->off / BLOCK_SIZE, off = block * BLOCK_SIZE;
+	uint8_t bytes[BLOCK_SIZE];
+	struct block_check check;
+
+	if (e->off == off || store_has_cuts(n->store, e->ino) ||
+	    checksums_read_blocks(store_checksums(n->store), e->ino, block, 1, bytes, &check) < 0 ||
+	    check.state != BLOCK_GOOD)
+		return;
+	list_backing_files(n);
+	for (size_t i = 0; i < rot->nr_files; i++) {
+		if (inode_of(rot->files[i]) == e->ino &&
+		    find_twin(good, rot->files[i], off, bytes)) {
+			damage_twins(rot->files[i], off, bytes, good);
+			rot->ambush_us = 0;
+		}
+	}
+}
+
+static void maybe_ambush(struct volume *v)
+{
+	struct extent e;
+
+	if (!rot || !rot->ambush_us || v->fs != SIM_FS ||
+	    rot->p.w->now - rot->ambush_us > AMBUSH_MS * MS ||
+	    extent_next(v->txn.extents.buf, v->txn.extents.len, &(size_t){ 0 }, &e) <= 0)
+		return;
+	os_self->is_watched = true;
+	ambush(rot->run->nodes[os_self->node_id - 1], &e);
+	os_self->is_watched = false;
+}
+
 WRAPS(checksum_row_save);
 int __wrap_checksum_row_save(const struct checksums *c, const struct checksum_row *row,
 			     struct batch *b)
 {
 	for (size_t i = 0; rot && i < CHUNK_BLOCKS; i++)
 		if (row->sums[i] == CHECKSUM_BAD)
-			rot->exposed |= 1U << os_self->node_id;
+			rot->exposed_us = rot->p.w->now;
 	return __real_checksum_row_save(c, row, b);
 }
 
-WRAPS(repair_step);
-bool __wrap_repair_step(struct volume *v)
+bool rot_has_exposed_block(unsigned within_ms)
 {
-	if (rot && v->fs == SIM_FS && v->store && !store_damage(v->store)->chunks &&
-	    !v->repairing.is_busy)
-		rot->exposed &= ~(1U << os_self->node_id);
-	return __real_repair_step(v);
-}
-
-bool rot_exposes_block(void)
-{
-	return rot && rot->exposed;
+	return rot->p.w->now <= rot->exposed_us + within_ms * MS;
 }
 
 static void begin_outage(void *arg)
@@ -367,6 +410,7 @@ int __wrap_dirty_note_extent(struct dirty *d, const struct trims *t, const struc
 WRAPS(repair_holds_back);
 bool __wrap_repair_holds_back(struct request *r)
 {
+	maybe_ambush(r->v);
 	return !breaks_on(UNDECIDED_SERVED) && __real_repair_holds_back(r);
 }
 

@@ -253,8 +253,10 @@ void rot_after_recovery(struct node *n, const struct wire_logpos *survived);
 bool rot_strikes(const struct node *n);
 struct node *rot_some_node(struct run *r);
 void rot_flip_bit(struct run *r);
-/* Has a node changed a part of a damaged block, and not yet synced the block's repair? */
-bool rot_exposes_block(void);
+/* The first write to a part of a block soon after FROM_US finds it damaged on all nodes but one. */
+void rot_ambush_write(uint64_t from_us);
+/* Has a node just changed a part of a damaged block? */
+bool rot_has_exposed_block(unsigned within_ms);
 /* A scrub after the storm has left no damage, or no disk rots in this seed. */
 bool rot_is_through(void);
 

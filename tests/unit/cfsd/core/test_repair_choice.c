@@ -21,6 +21,23 @@ Test(repair_choice, a_replica_out_of_sync_gives_only_bytes_that_match)
 	cr_assert_eq(choose(CHECKSUM_BAD, B, B, false), REFUSED);
 }
 
+static uint64_t choose_unsynced(uint64_t stored, uint64_t claimed)
+{
+	const struct repair_offer offer = { B, claimed, .may_replace_unsynced = true };
+	uint64_t sum = 0;
+
+	return repair_accepts(stored, offer, &sum) ? sum : REFUSED;
+}
+
+Test(repair_choice, after_lost_writes_a_changed_damaged_block_takes_another_version)
+{
+	cr_assert_eq(choose_unsynced(CHECKSUM_BAD, B), B);
+	cr_assert_eq(choose_unsynced(CHECKSUM_BAD, CHECKSUM_UNCERTAIN), CHECKSUM_UNCERTAIN);
+	cr_assert_eq(choose_unsynced(CHECKSUM_BAD, CHECKSUM_NONE), REFUSED);
+	cr_assert_eq(choose_unsynced(CHECKSUM_BAD, CHECKSUM_BAD), REFUSED);
+	cr_assert_eq(choose_unsynced(A, B), REFUSED, "another replica may have the bytes of A");
+}
+
 Test(repair_choice, unchecked_bytes_get_no_checksum)
 {
 	cr_assert_eq(choose(A, B, B, true), B);

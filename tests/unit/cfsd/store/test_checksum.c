@@ -159,6 +159,19 @@ Test(checksums, a_partial_write_does_not_hide_damage_and_a_whole_one_ends_it)
 	cr_assert_eq(read_at(INO, 0, SIZE), 0);
 }
 
+/* The primary's bytes have no checksum, and their hash is the one that this replica has listed. */
+Test(checksums, a_resync_takes_no_checksum_from_damage_that_it_has_not_read)
+{
+	const uint8_t kinds[] = { TRANSFER_SAME, TRANSFER_SAME }, sums[16] = { 0 };
+	const struct transfer t = { INO, 1, { kinds, sizeof(kinds) }, { sums, sizeof(sums) } };
+
+	flip(INO, 10000);
+	cr_assert_eq(transfer_install(s, &t, SIZE, TRANSFER_BASE_OTHER, NULL, NULL), 0);
+	cr_assert_eq(damage_nr_blocks(store_damage(s)), 1);
+	cr_assert_eq(read_at(INO, 4096, 4096), 0);
+	cr_assert_eq(read_at(INO, 8192, 4096), -EIO);
+}
+
 Test(checksums, the_last_block_is_whole_when_all_its_bytes_are_written)
 {
 	flip(INO, SIZE - 1);

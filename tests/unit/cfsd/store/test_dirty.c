@@ -2,10 +2,12 @@
 /* After a power loss, only a block that may have had an unsynced write escapes its checksum. */
 #include <errno.h>
 
+#include "cfsd/store/boot_note.h"
 #include "cfsd/store/copy_state.h"
 #include "cfsd/store/damage.h"
 #include "cfsd/store/dirty.h"
 #include "cfsd/store/intent_log.h"
+#include "common/boot.h"
 #include "common/log.h"
 #include "fs/inode/inode.h"
 #include "tests/lib/store_fixture.h"
@@ -176,6 +178,46 @@ Test(dirty, damage_in_a_synced_file_stays_damage)
 	cr_assert_eq(first_byte(INO, 0), -EIO);
 	cr_assert_eq(first_byte(INO, 1), 'a');
 	cr_assert_eq(first_byte(OTHER, 0), 0);
+}
+
+static void reboot(void)
+{
+	char other_boot[BOOT_ID_LEN];
+	BATCH_SCOPE(b);
+
+	store_detach(s, &meta, &data);
+	meta_mem_forget(meta);
+	data_mem_forget(data, NULL, NULL);
+	memset(other_boot, '7', sizeof(other_boot));
+	batch_put_key(&b, KEY_SYSTEM(BOOT_NOTE_KEY), other_boot, sizeof(other_boot));
+	cr_assert_eq(meta_commit(meta, &b, true), 0);
+	boot++;
+	open_store();
+}
+
+static void recover_with_doubt(bool knows_files)
+{
+	cr_assert_eq(damage_begin_doubt(store_damage(s), meta, false), 0);
+	cr_assert_eq(store_has_only_lost_power(s), knows_files);
+	cr_assert_eq(store_recover(s, EPOCH), 0);
+	cr_assert_eq(copy_state_note_opened(s), 0);
+}
+
+Test(dirty, the_marks_are_incomplete_until_the_last_recovery_has_decided_its_blocks)
+{
+	put(INO, 0, 'a');
+	sync_metadata();
+	reboot();
+	cr_assert(store_has_only_lost_power(s));
+	recover_with_doubt(true);
+
+	reboot();
+	cr_assert_not(store_has_only_lost_power(s), "the lost block has no mark any more");
+	recover_with_doubt(false);
+	cr_assert_eq(damage_end_doubt(store_damage(s), meta), 0);
+
+	reboot();
+	cr_assert(store_has_only_lost_power(s));
 }
 
 Test(dirty, an_append_excuses_only_its_own_blocks_and_takes_no_sync)

@@ -160,6 +160,9 @@ static const char *describe_server(const struct file_service *svc, const struct 
 		return "should serve";
 	if (v && volume_may_answer(v))
 		return "serves";
+	/* cli/lib/outage.c knows these words. */
+	if (v && v->store && repl_epoch(v->repl) && repl_copy(v->repl) == LEASE_COPY_NONE && !store_is_formatted(v->store))
+		return "has lost its replica";
 	return v && repl_role(v->repl) == REPL_FENCED ? "may not serve: the quorum has not said so" : "is about to serve";
 }
 

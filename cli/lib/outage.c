@@ -17,6 +17,8 @@ enum serving serving_by_status(const char *status)
 
 	if (!verb)
 		return SERVING_NO;
+	if (strstr(verb, " has lost its replica") == verb)
+		return SERVING_EMPTY;
 	return !strcmp(verb, " serves") || !strncmp(verb, " serves,", 8) ? SERVING_YES : SERVING_NO;
 }
 
@@ -33,8 +35,9 @@ static const char *find_member(const struct config *c, const struct config_fs *f
 	return NULL;
 }
 
+/* NR_EMPTY of the in-sync members that are up have lost their replicas. */
 static void explain_away(const struct config *c, const struct config_fs *fs, const char *away,
-			 struct outage *o)
+			 size_t nr_empty, struct outage *o)
 {
 	const char *loss =
 		"loses recent changes that were not synced, or all since a restored backup";
@@ -42,6 +45,7 @@ static void explain_away(const struct config *c, const struct config_fs *fs, con
 
 	for (size_t i = 0; i < fs->nr_in_sync; i++)
 		nr_up += node_is_up(c, fs->in_sync[i]);
+	nr_up -= nr_empty;
 	if (fs->stripe) {
 		SAY(o->reason,
 		    "it is on %s, which is down, and its stripe set has too few other slots", away);
@@ -57,7 +61,7 @@ static void explain_away(const struct config *c, const struct config_fs *fs, con
 		    away, fs->name);
 		return;
 	}
-	if (find_member(c, fs, true, true)) {
+	if (nr_up) {
 		SAY(o->reason,
 		    "it waits for %s, which is down and whose replica may have changes "
 		    "that the others lack",
@@ -77,6 +81,28 @@ static void explain_away(const struct config *c, const struct config_fs *fs, con
 	    away, loss);
 }
 
+static void explain_empty(const struct config_fs *fs, const char *server, struct outage *o)
+{
+	const char *put_back = fs->nr_in_sync > 1 ? "If this lasts, stop" : "Stop";
+
+	SAY(o->reason, "its %sreplica on %s is gone, as after a change of that node's disk",
+	    fs->nr_members == 1 ? "only " :
+	    fs->nr_in_sync == 1 ? "last in-sync " :
+				  "",
+	    server);
+	if (fs->nr_members == 1)
+		SAY(o->remedy,
+		    "Stop cfsd on %s, and put the replica back. If it is gone for good, so are the "
+		    "files: cfs fs destroy --force %s.",
+		    server, fs->name);
+	else
+		SAY(o->remedy,
+		    "%s cfsd on %s, and put the replica back. If it is lost, "
+		    "cfs node remove --give-up %s then continues with an older one, and loses "
+		    "later changes.",
+		    put_back, server, server);
+}
+
 /* A member that is up and in sync, but that its corosync keeps from serving; or NULL. */
 static const struct config_node *find_barred(const struct config *c, const struct config_fs *fs)
 {
@@ -93,9 +119,10 @@ bool outage_find(const struct config *c, const struct config_fs *fs, enum servin
 	const struct config_node *barred = find_barred(c, fs);
 	const char *away = find_member(c, fs, true, false);
 	const char *stale = find_member(c, fs, false, false);
+	const bool is_empty = serving == SERVING_EMPTY && node_is_up(c, fs->server);
 	struct outage *o = ret_outage;
 
-	if (!fs->copies || (node_is_up(c, fs->server) && serving != SERVING_NO))
+	if (!fs->copies || (node_is_up(c, fs->server) && serving != SERVING_NO && !is_empty))
 		return false;
 	if (config_shard_is_spare(c, fs))
 		return false;
@@ -107,7 +134,11 @@ bool outage_find(const struct config *c, const struct config_fs *fs, enum servin
 		return true;
 	}
 	if (away) {
-		explain_away(c, fs, away, o);
+		explain_away(c, fs, away, is_empty, o);
+		return true;
+	}
+	if (is_empty && server && !fs->stripe) {
+		explain_empty(fs, server->name, o);
 		return true;
 	}
 	if (server)

@@ -7,8 +7,8 @@
 
 enum { OUTAGE_TEXT_MAX = 288 };
 
-/* What the node that the configuration names as the server says. */
-enum serving { SERVING_UNKNOWN, SERVING_YES, SERVING_NO };
+/* What the node that the configuration names as the server says. EMPTY: its replica is gone. */
+enum serving { SERVING_UNKNOWN, SERVING_YES, SERVING_NO, SERVING_EMPTY };
 
 struct outage {
 	char reason[OUTAGE_TEXT_MAX]; /* a clause */

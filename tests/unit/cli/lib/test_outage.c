@@ -45,6 +45,10 @@ Test(outage, reasons_and_remedies)
 		{ "s", SERVING_UNKNOWN, "its only replica is on n1", "destroy --force data" },
 		{ "SSS", SERVING_NO, "n1 has not begun", "If this lasts, see the logs" },
 		{ "SOo", SERVING_NO, "n1 has not begun", "start cfsd on n3" },
+		{ "SO", SERVING_EMPTY, "its last in-sync replica on n1 is gone", "give-up n1" },
+		{ "S", SERVING_EMPTY, "its only replica on n1 is gone", "destroy --force data" },
+		{ "SSO", SERVING_EMPTY, "its replica on n1 is gone", "If this lasts, stop cfsd" },
+		{ "SsO", SERVING_EMPTY, "it waits for n2", "loses all later changes" },
 	};
 
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
@@ -62,4 +66,5 @@ Test(outage, what_servers_say)
 	cr_expect_eq(serving_by_status("n1 is about to serve"), SERVING_NO);
 	cr_expect_eq(serving_by_status("n1 may not serve: the quorum has not said so"), SERVING_NO);
 	cr_expect_eq(serving_by_status(""), SERVING_NO);
+	cr_expect_eq(serving_by_status("n1 has lost its replica"), SERVING_EMPTY);
 }

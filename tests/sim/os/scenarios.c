@@ -56,13 +56,6 @@ static void choose_owning(struct world *w, struct scenario *sc)
 	sc->pause_us = 500 * MS;
 }
 
-/* A write-back batch does not wait for the repair of a block that it changes in part (docs/scrub.md). */
-static void choose_outage(struct world *w, struct scenario *sc)
-{
-	(void)w;
-	sc->ack_copies = (1 << MACHINES_MAX) - 1;
-}
-
 static const struct kind {
 	const char *name;
 	unsigned share; /* of all seeds, in percent */
@@ -79,7 +72,7 @@ static const struct kind {
 	{ "placing", 6, { .places = true }, choose_placing },
 	{ "bit-rot", 2, { .rots = true }, choose_moves },
 	{ "bit-rot-crashes", 1, { .rots = true, .mishap = "node-dies-at-work", .power = true }, NULL },
-	{ "bit-rot-outage", 1, { .rots = true, .outage = true }, choose_outage },
+	{ "bit-rot-outage", 1, { .rots = true, .outage = true }, NULL },
 	{ "bit-rot-blackout", 1, { .rots = true, .plot = PLOT_BLACKOUT, .power = true }, NULL },
 	{ "lying-disks", 1, { .places = true, .lying_disks = true }, NULL },
 	{ "calm", 2, { .plot = PLOT_NONE }, NULL },

@@ -43,6 +43,7 @@
 #include "cfsd/volume/room_io.h"
 #include "cfsd/store/store_length.h"
 #include "cfsd/repair/salvage.h"
+#include "cfsd/replica/removal_check.h"
 #include "cfsd/replica/resync_page.h"
 #include "cfsd/replica/resync_prepare.h"
 #include "cfsd/replica/resync_spool.h"
@@ -841,6 +842,8 @@ int resync_start(struct volume *v, uint64_t epoch, struct wire_logpos pos)
 		free(rs);
 		return r;
 	}
+	if (v->distrust && !rs->catch_up)
+		removal_check_note_rebuild(v);
 	rs->v = v;
 	rs->epoch = epoch;
 	rs->from = rs->spooled = pos;

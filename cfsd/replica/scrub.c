@@ -135,6 +135,7 @@ static void begin(struct volume *v, struct scrub *sc, bool is_automatic)
 						   .is_automatic = is_automatic,
 						   .loss_lsn = store_loss(v->store).lsn };
 	sc->state.rate = SCRUB_RATE_AUTOMATIC;
+	v->removal.is_scrubbing = false;
 	sc->state.ino = sc->state.block = sc->after.len = sc->nr_files = 0;
 	/* No resync will replace the only replica, so this scrub tells whether the error has
 	 * passed. */
@@ -526,6 +527,7 @@ static bool check_shards(struct volume *v, struct scrub *sc)
 
 static bool check_objects(struct volume *v, struct scrub *sc)
 {
+	v->removal.has_read_all |= v->removal.is_scrubbing;
 	if (repl_config(v->repl)->stripe && !check_shards(v, sc))
 		return false;
 	if (v->serving->objects.has_maps) {
@@ -754,6 +756,20 @@ void scrub_tick(struct volume *v)
 	save(v, sc);
 }
 
+void scrub_before_removal(struct volume *v)
+{
+	struct scrub *sc = scrub_of(v);
+
+	if (sc && !is_running(sc)) {
+		begin(v, sc, true);
+		v->removal.is_scrubbing = true;
+	}
+	if (!sc || !sc->state.running.is_automatic || sc->state.rate != SCRUB_RATE_AUTOMATIC)
+		return;
+	sc->state.rate = SCRUB_RATE_MANUAL;
+	save(v, sc);
+}
+
 bool scrub_is_running(const struct volume *v)
 {
 	return v->scrub && (is_running(v->scrub) || v->scrub->objects_alone);
@@ -852,6 +868,7 @@ void scrub_control(struct request *r, const char *schedule_problem)
 
 void scrub_forget(struct volume *v)
 {
+	v->removal.is_scrubbing = false;
 	if (!v->scrub)
 		return;
 	forget_step(v->scrub);

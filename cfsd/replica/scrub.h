@@ -12,6 +12,8 @@
 /* Runs the request scrub_control. SCHEDULE_PROBLEM is for the reply (wire/scrub.h), or NULL. */
 void scrub_control(struct request *r, const char *schedule_problem);
 void scrub_tick(struct volume *v);
+/* Begins one for removal_check.h, or hurries the one that has to end first. */
+void scrub_before_removal(struct volume *v);
 bool scrub_is_running(const struct volume *v);
 /* Frees what the volume has in memory of its scrubs. */
 void scrub_forget(struct volume *v);

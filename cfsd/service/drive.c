@@ -36,6 +36,7 @@
 #include "cfsd/replica/meta_check.h"
 #include "cfsd/replica/recover.h"
 #include "cfsd/volume/reply.h"
+#include "cfsd/replica/removal_check.h"
 #include "cfsd/replica/repair.h"
 #include "cfsd/replica/resync.h"
 #include "cfsd/replica/scrub.h"
@@ -316,6 +317,7 @@ static void report(struct volume *v)
 	struct file_service_host *h = &v->svc->host;
 	struct wire_logpos former = recover_former_position(v), pos = former.lsn ? former : repl_position(v->repl);
 	const bool is_repaired = !pos.lsn && v->repaired_pos.lsn && repl_copy(v->repl) != LEASE_COPY_NONE;
+	const bool is_whole = repl_copy(v->repl) == LEASE_COPY_WHOLE;
 
 	if (is_repaired)
 		pos = v->repaired_pos;
@@ -337,7 +339,7 @@ static void report(struct volume *v)
 						    .owes_sync = background_sync_is_owed(v),
 						    .was_in_sync = v->rollback.was_in_sync,
 						    .damaged = !v->recovering && damage_is_known(v->store),
-						    .checking = meta_check_is_awaited(v) });
+						    .checking = is_whole ? !removal_check_has_passed(v) : meta_check_is_awaited(v) });
 }
 
 static void tick_core(struct volume *v)
@@ -351,7 +353,7 @@ static void on_tick(uv_timer_t *timer)
 	static void (*const chores[])(struct volume *v) = {
 		volume_check_lease, tick_core, loss_hand_over, loss_free_copy, loss_adopt_lengths, background_sync_tick,
 		free_removed, tidy_tick, journal_trim_tick, rollback_tick, report, move_io_tick, serve_tick, sync_tick, heal_tick, repair_tick,
-		scrub_tick, meta_check_tick, recover_tick, data_loss_tick, snapshot_tick, spreading_tick,
+		scrub_tick, removal_check_tick, meta_check_tick, recover_tick, data_loss_tick, snapshot_tick, spreading_tick,
 	};
 	struct volume *v = timer->data;
 
@@ -394,6 +396,7 @@ void drive_lease(struct volume *v)
 void drive_config(struct volume *v, const struct config_fs *fs)
 {
 	repair_note_config(v, fs);
+	removal_check_note_config(v);
 	volume_post(v, (struct repl_event){ .type = REPL_EV_CONFIG, .fs = fs });
 	snprintf(v->name, sizeof(v->name), "%s", fs->name);
 	pump(v);

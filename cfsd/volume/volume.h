@@ -167,6 +167,14 @@ struct repairing {
 	uint64_t seen_ms[CONFIG_MEMBERS_MAX]; /* when each member was last connected (undecided.h) */
 };
 
+/* The check before another replica is removed (removal_check.h). */
+struct removal_check {
+	bool has_read_all;
+	bool is_scrubbing; /* the running scrub has begun for it */
+	bool is_awaited;   /* at the last look */
+	uint64_t look_ms;
+};
+
 /* The fetching of bytes that backing files have lost (heal.h), one piece at a time. */
 struct healing {
 	bool is_due, is_busy;
@@ -280,6 +288,7 @@ struct volume {
 	struct donations donations;
 	struct healing healing;
 	struct repairing repairing;
+	struct removal_check removal;
 	struct data_loss_news data_loss;
 	struct scrub *scrub; /* of a server (scrub.h), or NULL */
 

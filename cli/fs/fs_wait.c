@@ -80,10 +80,8 @@ static void describe_unsettled(const struct cli_node *n, const struct usages *al
 		snprintf(text, FS_LINE_MAX, "waits for a node that is up and has space for another replica");
 	else if (staying < placement_due(p, fs))
 		snprintf(text, FS_LINE_MAX, "waits for a node that is up and can take another replica");
-	else if (staying > fs->copies)
-		snprintf(text, FS_LINE_MAX, "a replica is about to be removed, unless cfs status shows damage that it may repair");
 	else
-		snprintf(text, FS_LINE_MAX, "a replica is about to be removed");
+		snprintf(text, FS_LINE_MAX, "a replica is removed when the others are checked and repaired: see cfs scrub --status");
 }
 
 void fs_describe(const struct cli_node *n, const struct usages *all, const struct config_fs *fs, char ret_text[FS_LINE_MAX])

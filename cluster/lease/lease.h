@@ -83,7 +83,8 @@ struct lease_position {
 	bool restored;		      /* it is known to have gone back in time */
 	bool was_in_sync;	      /* when `committed` was stored, so it has all synced data */
 	bool damaged;		      /* it lacks something that another copy may have */
-	bool checking;		      /* it is reading its metadata, and may turn out to be broken */
+	bool checking;		      /* It is reading its metadata, and may turn out to be broken. Or it is whole, and has
+					 not passed the check before a removal (cfsd/replica/removal_check.h). */
 	bool given_up;		      /* its disk has failed, and an administrator accepts the loss */
 	bool repaired;		      /* it may lack any change before its position */
 	bool owes_sync;		      /* a replica has left, and this one has not synced its metadata since */

@@ -375,6 +375,22 @@ static bool looks_damaged(const void *ctx, const struct config_fs *fs)
 	return false;
 }
 
+/* A node of an older version checks nothing, and never says so. */
+static bool looks_checked(const void *ctx, const struct config_fs *fs, uint32_t node)
+{
+	const struct moment *m = ctx;
+	const struct lease_position *pos = lease_said(m->l, node, fs->id);
+
+	return pos && !pos->checking && (pos->at == fs->epoch || !peer_find(m->l, node)->tells_history);
+}
+
+static bool looks_empty(const void *ctx, const struct config_fs *fs, uint32_t node)
+{
+	const struct lease_position *pos = lease_said(((const struct moment *)ctx)->l, node, fs->id);
+
+	return pos && pos->copy == LEASE_COPY_NONE;
+}
+
 static int64_t room_for(const void *ctx, const struct config_fs *fs, const struct config_node *n, unsigned nr)
 {
 	const struct usages *all = ((const struct moment *)ctx)->usages;
@@ -718,7 +734,9 @@ static void tick(struct lease_leader *l, const struct lease_event *ev, const str
 	wire_writer_init(&states);
 	liveness_update(l, c, ev->now_ms);
 	p.is_lost = m.rebuild_after_s == CONFIG_REBUILD_NEVER ? NULL : looks_lost;
-	p.may_be_damaged = looks_damaged;
+	p.may_be_damaged = c->level < PLACEMENT_CHECK_LEVEL ? looks_damaged : NULL;
+	p.is_checked = looks_checked;
+	p.is_empty = looks_empty;
 	p.room = ev->usages ? room_for : NULL;
 	/* A tick has room for few proposals, and users wait for these. */
 	for (size_t i = 0; i < c->nr_fs; i++)

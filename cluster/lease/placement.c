@@ -90,6 +90,14 @@ size_t placement_due(const struct placement *p, const struct config_fs *fs)
 	return MIN(fs->copies, MAX(1, MIN(nodes, places)));
 }
 
+bool placement_has_surplus(const struct config *c, const struct config_fs *fs)
+{
+	for (size_t i = 0; i < fs->nr_members; i++)
+		if (config_fs_is_leaving(c, fs, fs->members[i]))
+			return true;
+	return fs->nr_members > fs->copies;
+}
+
 bool placement_is_settled(const struct placement *p, const struct config_fs *fs)
 {
 	return !fs->want && fs->nr_members == placement_due(p, fs) && nr_staying(p, fs, true) == fs->nr_members;
@@ -253,6 +261,33 @@ static uint32_t pick_spare(const struct placement *p, const struct config_fs *fs
 	return spare;
 }
 
+/* A shard is repaired from the other slots of its set. */
+static bool needs_check(const struct placement *p, const struct config_fs *fs, uint32_t node)
+{
+	const struct config_node *n = config_node_by_id(p->c, node);
+
+	return !fs->stripe && n && n->use != NODE_GIVEN_UP && !(p->is_empty && p->is_empty(p->ctx, fs, node));
+}
+
+/* The copy of NODE may have the only good bytes of a block. */
+static bool may_go(const struct placement *p, const struct config_fs *fs, uint32_t node)
+{
+	for (size_t i = 0; p->is_checked && i < fs->nr_in_sync; i++) {
+		uint32_t id = fs->in_sync[i];
+
+		if (id != node && stays(p, fs, id) && is_good(p, fs, id) && p->is_checked(p->ctx, fs, id))
+			return true;
+	}
+	return !p->is_checked || !needs_check(p, fs, node);
+}
+
+bool placement_awaits_check(const struct placement *p, const struct config_fs *fs)
+{
+	const uint32_t node = pick_leaver(p, fs) ?: pick_spare(p, fs);
+
+	return node && stays(p, fs, fs->server) && needs_check(p, fs, node);
+}
+
 void placement_count_newcomer(struct placement *p, uint32_t node)
 {
 	counts_of(p, node)->copies++;
@@ -273,7 +308,7 @@ struct placement_step placement_next(struct placement *p, const struct config_fs
 		counts_of(p, node)->served++;
 		return (struct placement_step){ PLACEMENT_SERVE, node };
 	}
-	if ((node = pick_leaver(p, fs)) || (node = pick_spare(p, fs))) {
+	if ((node = pick_leaver(p, fs) ?: pick_spare(p, fs)) && may_go(p, fs, node)) {
 		counts_of(p, node)->copies--;
 		return (struct placement_step){ PLACEMENT_DROP, node };
 	}

@@ -13,6 +13,7 @@
  *  - Among such racks, a new copy goes to a node with its class of disk. Without one, it goes to another rather than wait.
  *  - A copy on a node that has been down for too long is rebuilt elsewhere, and goes only when its replacement is in sync.
  *  - A surplus copy stays while an in-sync one has damage that is not repaired: it may have the only good bytes.
+ *  - A copy goes only when one that stays has been checked since, unless it is empty or its node was given up.
  *
  * Pure core.
  */
@@ -23,6 +24,8 @@
 
 /* A node takes no replacement for a copy that is still there while it is making so many. */
 enum { PLACEMENT_MAKING_MAX = 4 };
+/* From this level on every node checks its replica before a removal, which covers `may_be_damaged`. */
+enum { PLACEMENT_CHECK_LEVEL = 11 };
 
 /* The cluster at one moment. */
 struct placement {
@@ -33,6 +36,8 @@ struct placement {
 	size_t nr_stores;
 	bool (*is_lost)(const void *ctx, uint32_t node); /* down for too long; NULL if copies are not rebuilt */
 	bool (*may_be_damaged)(const void *ctx, const struct config_fs *fs); /* NULL: none is */
+	bool (*is_checked)(const void *ctx, const struct config_fs *fs, uint32_t node); /* NULL: no check is needed */
+	bool (*is_empty)(const void *ctx, const struct config_fs *fs, uint32_t node);	/* NULL: none is known to be */
 	/* The free bytes of N if NR more replicas like that of FS fit there, else 0; negative or NULL: unknown. */
 	int64_t (*room)(const void *ctx, const struct config_fs *fs, const struct config_node *n, unsigned nr);
 	struct placement_node {
@@ -57,6 +62,10 @@ struct placement_step placement_next(struct placement *p, const struct config_fs
 void placement_count_newcomer(struct placement *p, uint32_t node);
 /* So many copies FS shall end up with, given the nodes that there are. */
 size_t placement_due(const struct placement *p, const struct config_fs *fs);
+/* Will a copy of FS be removed, now or when its replacement is in sync? */
+bool placement_has_surplus(const struct config *c, const struct config_fs *fs);
+/* Could one be removed now, if one that stays were checked? */
+bool placement_awaits_check(const struct placement *p, const struct config_fs *fs);
 /* Is all as it was asked for, and every copy in sync? */
 bool placement_is_settled(const struct placement *p, const struct config_fs *fs);
 /* Is it settled, and can it have one more member while a replica moves? */

@@ -58,6 +58,21 @@ static bool may_be_damaged(const void *ctx, const struct config_fs *fs)
 	return is_damaged;
 }
 
+static uint32_t only_checked; /* 0: every replica is */
+static uint32_t empty;
+
+static bool is_checked(const void *ctx, const struct config_fs *fs, uint32_t node)
+{
+	(void)ctx, (void)fs;
+	return !only_checked || node == only_checked;
+}
+
+static bool is_empty(const void *ctx, const struct config_fs *fs, uint32_t node)
+{
+	(void)ctx, (void)fs;
+	return node == empty;
+}
+
 /* One tick of the leader; the number of steps. */
 static unsigned lead(struct config *c)
 {
@@ -67,6 +82,8 @@ static unsigned lead(struct config *c)
 	cr_assert_eq(placement_init(&p, c, NULL, NULL, NULL), 0);
 	p.is_lost = is_lost;
 	p.may_be_damaged = may_be_damaged;
+	p.is_checked = is_checked;
+	p.is_empty = is_empty;
 	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++) {
 		struct placement_step s = placement_next(&p, fs);
 
@@ -175,6 +192,46 @@ Test(placement, a_lost_copy_stays_while_damage_is_not_repaired)
 	is_damaged = false;
 	settle(c);
 	cr_assert_eq(members(c, 1), 124);
+}
+
+Test(placement, a_copy_goes_only_when_one_that_stays_is_checked)
+{
+	_cleanup_config_ struct config *c = make(3, 1, 3);
+
+	only_checked = 3;
+	cr_assert_not(placement_has_surplus(c, c->fs));
+	cr_assert_eq(APPLY(c, fs_place, 1, 0, 3), 0);
+	cr_assert(placement_has_surplus(c, c->fs));
+	settle(c);
+	cr_assert_eq(members(c, 1), 123);
+	only_checked = 2;
+	settle(c);
+	cr_assert_eq(members(c, 1), 12);
+
+	cr_assert_eq(APPLY(c, fs_set_copies, 1, 1), 0);
+	cr_assert(placement_has_surplus(c, c->fs));
+	settle(c);
+	cr_assert_eq(members(c, 1), 12);
+	only_checked = 1;
+	settle(c);
+	cr_assert_eq(members(c, 1), 1);
+}
+
+Test(placement, a_dead_copy_needs_that_check_unless_it_is_empty_or_given_up)
+{
+	_cleanup_config_ struct config *c = make(3, 1, 3);
+
+	only_checked = 99;
+	c->nodes[1].state = c->nodes[2].state = NODE_DOWN;
+	cr_assert_eq(APPLY(c, fs_place, 1, 0, 3), 0);
+	settle(c);
+	cr_assert_eq(members(c, 1), 123);
+	empty = 3;
+	settle(c);
+	cr_assert_eq(members(c, 1), 12);
+	cr_assert_eq(APPLY(c, node_set_use, 2, NODE_GIVEN_UP), 0);
+	settle(c);
+	cr_assert_eq(members(c, 1), 1);
 }
 
 Test(placement, a_lost_copy_that_still_counts_as_in_sync_is_replaced)

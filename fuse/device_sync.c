@@ -49,15 +49,16 @@ static void judge_losses(void *arg)
 	const struct syncers *who = &s->syncers;
 	uint64_t nr_losses = settle_losses(s->m);
 	bool is_news = settle_has_untold_loss(s->m, who->has_root);
+	const bool is_heard = who->has_root || who->has_user, has_user = who->has_user;
 
-	/* Only one caller gets the error, so root has it for certain only if it is alone. */
-	if (who->has_root || who->has_user)
-		settle_note_told(s->m, !who->has_user);
-	else
+	if (!is_heard)
 		is_news &= loss_mark_has_failed(s->mark) && s->nr_signalled != nr_losses;
 	if (is_news)
 		s->nr_signalled = nr_losses;
 	syncdev_synced(s->dev, is_news ? -EIO : 0);
+	/* Only one caller gets the error, so root has it for certain only if it is alone. */
+	if (is_heard)
+		settle_note_told(s->m, !has_user);
 }
 
 static void find_callers(void *arg)

@@ -431,9 +431,14 @@ void vnode_fill_refused(struct vnode *in, bool one_page)
 		set_unsynced(in, LOST);
 }
 
+bool vnode_has_loss(const struct vnode *in, uint64_t losses)
+{
+	return in->unsynced && in->unsynced != losses + 1;
+}
+
 int vnode_synced(struct vnode *in, uint64_t changes, uint64_t losses)
 {
-	bool lost = in->unsynced && in->unsynced != losses + 1;
+	bool lost = vnode_has_loss(in, losses);
 
 	/* What was changed meanwhile is not covered: it stays unsynced, since when is not known any better. */
 	if (lost || in->changes == changes)

@@ -235,6 +235,8 @@ bool vnode_lost(struct vnodes *t, uint64_t ino);
 int vnode_tell_loss(struct vnode *in);
 /* A READ into the kernel's pages has got EIO. The kernel keeps that of a read ahead to itself and asks again for ONE_PAGE: until then a loss is not told. */
 void vnode_fill_refused(struct vnode *in, bool one_page);
+/* May changes be lost that no sync has told of? */
+bool vnode_has_loss(const struct vnode *in, uint64_t losses);
 /* A sync has succeeded that was asked for when in->changes was CHANGES. 0, or -EIO: some of them may be lost. */
 int vnode_synced(struct vnode *in, uint64_t changes, uint64_t losses);
 

@@ -221,11 +221,20 @@ static void fsync_go(struct request *rq, bool datasync, request_done done)
 	request_call(rq, MSG_fsync, done);
 }
 
-static int fsync_result(struct request *rq, int status)
+/* True: it has answered with an error. A loss counts as told only afterwards, so a daemon that is killed here tells it twice. */
+static bool fsync_fails(struct request *rq, int status)
 {
-	struct vnode *in = vnode_find(rq->t->vnodes, rq->ino);
+	struct fstree *t = rq->t;
+	const uint64_t ino = rq->ino, changes = rq->off;
+	struct vnode *in = vnode_find(t->vnodes, ino);
+	const int error = !status && in && vnode_has_loss(in, t->kept->nr_losses) ? -EIO : status;
 
-	return !status && in ? vnode_synced(in, rq->off, rq->t->kept->nr_losses) : status;
+	if (error)
+		reply_err(rq, error);
+	in = status ? NULL : vnode_find(t->vnodes, ino);
+	if (in)
+		vnode_synced(in, changes, t->kept->nr_losses);
+	return error;
 }
 
 static void reply_written(struct request *rq, struct vnode *in, size_t written)
@@ -243,10 +252,7 @@ static void write_synced(struct request *rq, int status, const void *rep)
 
 	(void)rep;
 	in->nr_upsets++;
-	status = fsync_result(rq, status);
-	if (status < 0)
-		reply_err(rq, status);
-	else
+	if (!fsync_fails(rq, status))
 		reply_written(rq, in, rq->size);
 	io_end(t, in);
 }
@@ -432,7 +438,8 @@ static void fsync_done(struct request *rq, int status, const void *rep)
 		request_call(rq, MSG_fsync, fsync_done);
 		return;
 	}
-	reply_err(rq, fsync_result(rq, status));
+	if (!fsync_fails(rq, status))
+		reply_err(rq, 0);
 }
 
 void fuse_op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)

@@ -167,12 +167,16 @@ void settle_note_told(struct mount *m, bool to_root)
 static void tell_of_losses(void *ctx, int status)
 {
 	struct request *rq = ctx;
+	struct mount *m = rq->t->m;
 	struct caller_call call;
+	const bool is_root = !request_cred(rq).uid;
+	const bool hears = !rq->is_syncfs || (caller_system_call(request_thread(rq), &call) == 0 && call.number == SYS_syncfs);
 
 	(void)status;
-	if (!rq->is_syncfs || (caller_system_call(request_thread(rq), &call) == 0 && call.number == SYS_syncfs))
-		settle_note_told(rq->t->m, !request_cred(rq).uid);
+	/* In this order, the next daemon tells it if this one is killed. */
 	reply_err(rq, -EIO);
+	if (hears)
+		settle_note_told(m, is_root);
 }
 
 static void answer_sync(struct request *rq)

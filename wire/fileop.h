@@ -17,6 +17,9 @@ struct wire_writer;
 /* The first level at which a write-back can be merged (write.clean), and every mount sends READ_RENEWED and WRITE_RENEWED. */
 #define FILEOP_LEVEL_MERGE 9
 
+/* The first level at which a mount repeats the changes that a fence has cut off. */
+#define FILEOP_LEVEL_REAPPLY 11u
+
 /* attr.flags. Below FILEOP_LEVEL_POSIX only the first is ever set. */
 enum {
 	ATTR_XATTRS = 1 << 0,	   /* It has extended attributes of any kind. */

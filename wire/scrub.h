@@ -11,6 +11,7 @@
  *   sync_failed  true: the server is the last replica, and cannot make anything durable
  *   loss         null, or the losses of synced data that nobody has acknowledged: `number` counts
  *                them, `found` is the date of the first, and `causes` has bits of enum loss_cause
+ *   conflicts    missing, or the `count` of conflict files, and the `paths` of the first ones
  *   snapshots    missing, or `count`, the date of the `newest`, the enum snapshot_mode `mode`, and
  *                whether a receive or rollback was `interrupted`; `problem`, if it is a text, says
  * why the schedule cannot take a snapshot

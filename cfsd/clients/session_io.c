@@ -294,7 +294,7 @@ void session_io_open(struct request *r)
 	if (!s)
 		s = lock_io_attach(v, r->msg, &r->scratch);
 	*rep = (struct msg_session_open_rep){ .epoch = v->serving->epoch,
-					      .slots = SESSION_SLOTS,
+					      .slots = SESSION_SLOTS - 1,
 					      .root_ino = INODE_ROOT,
 					      .max_io = FILE_IO_MAX,
 					      .max_opens = SESSION_OPENS_MAX,

@@ -206,7 +206,7 @@ static void judge(struct volume *v, struct tenure *t)
 		break;
 	case TENURE_VOID:
 		log_warn("fs", "%s: revoked the delegation of mount session %016" PRIx64 " on %s: "
-			 "changes that it has not sent are lost", v->name,
+			 "changes that it has not sent are missing until it returns", v->name,
 			 t->session, file_service_node(v->svc, t->node));
 		/* What its mount has opened by itself was never handed over. */
 		session_await(v->serving->sessions, t->session);

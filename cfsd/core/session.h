@@ -16,7 +16,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define SESSION_SLOTS 64u
+#define SESSION_SLOTS 65u /* The last is only for changes that a mount repeats after a fence. */
 #define SESSIONS_MAX 16384u
 /* Below this cluster level a server of 19acdda may take over, and it cannot handle more sessions. */
 #define SESSIONS_MAX_LEVEL 8u

@@ -19,6 +19,7 @@
 #include "cfsd/replica/sources.h"
 #include "cfsd/replica/sync.h"
 #include "cfsd/volume/commit.h"
+#include "cfsd/volume/conflicts.h"
 #include "cfsd/volume/data_loss.h"
 #include "cfsd/volume/handover.h"
 #include "cfsd/volume/reply.h"
@@ -831,6 +832,7 @@ static char *describe(struct volume *v, const struct scrub *sc, const char *sche
 	char *text;
 
 	json_object_set_new(object, "loss", data_loss_json(v));
+	json_object_set_new(object, "conflicts", conflicts_json(v));
 	json_object_set_new(object, "unreadable",
 			    json_boolean(store_is_unreadable(v->store) || sc->was_unreadable));
 	json_object_set_new(object, "sync_failed", json_boolean(v->sync_failed));

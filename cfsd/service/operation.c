@@ -9,6 +9,7 @@
 #include "cfsd/clients/replay.h"
 #include "cfsd/clients/running.h"
 #include "cfsd/volume/commit.h"
+#include "cfsd/volume/conflicts.h"
 #include "cfsd/volume/reply.h"
 #include "cfsd/replica/sync.h"
 #include "cfsd/clients/token_io.h"
@@ -55,6 +56,8 @@ static int take_effect(struct request *r)
 		fetch_note_told(v, *out.parts);
 	if (r->needs.whole)
 		ledger_io_look(v);
+	if (r->needs.conflict)
+		conflicts_announce(v, r->needs.conflict);
 	if (out.told)
 		recent_note(v->serving->told, out.told, r->session, volume_now_ms(v));
 	late_note(v->serving->late_pages, r->session, out.bytes.ino ? &out.bytes : &r->needs.bytes, op_is_change(r->kind->type));

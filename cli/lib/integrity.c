@@ -2,6 +2,7 @@
 #include "cli/lib/integrity.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -10,6 +11,7 @@
 #include "cluster/config/junction.h"
 #include "cluster/config/config_stripe.h"
 #include "common/cleanup.h"
+#include "common/escape.h"
 #include "fs/snapshot/table.h"
 
 enum { ANSWER_MS = 1000 };
@@ -55,6 +57,21 @@ static bool parse_loss(const json_t *object, struct integrity_loss *ret_loss)
 	return is_good;
 }
 
+static void parse_conflicts(const json_t *object, struct integrity *it)
+{
+	const json_t *path;
+	size_t i, len = 0;
+
+	get_number(json_object_get(object, "count"), &it->conflicts.count);
+	*it->conflicts.paths = '\0';
+	json_array_foreach(json_object_get(object, "paths"), i, path) {
+		const char *text = ESCAPED_PATH(json_string_value(path) ?: "");
+
+		if (len + strlen(text) + 1 < sizeof(it->conflicts.paths))
+			len += (size_t)sprintf(it->conflicts.paths + len, "%s\n", text);
+	}
+}
+
 int integrity_parse(struct integrity *it, const char *text, size_t len)
 {
 	json_t *state = json_loadb(text, len, 0, NULL);
@@ -72,6 +89,7 @@ int integrity_parse(struct integrity *it, const char *text, size_t len)
 	new.snapshots.is_interrupted = json_is_true(json_object_get(snapshots, "interrupted"));
 	snprintf(new.snapshots.problem, sizeof(new.snapshots.problem), "%s",
 		 json_string_value(json_object_get(snapshots, "problem")) ?: "");
+	parse_conflicts(json_object_get(state, "conflicts"), &new);
 	new.is_checking_objects = json_is_false(json_object_get(state, "objects_checked"));
 	new.has_checked_objects = json_is_true(json_object_get(state, "objects_checked"));
 	new.is_unreadable = json_is_true(json_object_get(state, "unreadable"));
@@ -354,6 +372,15 @@ static json_t *snapshots_json(const struct integrity *it)
 	return object;
 }
 
+static json_t *conflicts_json(const struct integrity *it)
+{
+	json_t *paths = json_array();
+
+	for (const char *at = it->conflicts.paths; *at; at = strchr(at, '\n') + 1)
+		json_array_append_new(paths, json_stringn(at, strcspn(at, "\n")));
+	return json_pack("{sI so}", "count", (json_int_t)it->conflicts.count, "paths", paths);
+}
+
 void integrity_add_json(const struct integrity *it, json_t *object)
 {
 	json_t *scrub = it->err ? json_null() : json_object(), *replicas = json_array();
@@ -369,6 +396,7 @@ void integrity_add_json(const struct integrity *it, json_t *object)
 	json_object_set_new(object, "damaged",
 			    it->err && !is_damaged ? json_null() : json_boolean(is_damaged));
 	json_object_set_new(object, "loss", loss_json(&it->loss));
+	json_object_set_new(object, "conflicts", it->err ? json_null() : conflicts_json(it));
 	json_object_set_new(object, "scrub", scrub);
 	json_object_set_new(object, "snapshots", it->err ? json_null() : snapshots_json(it));
 	json_object_set_new(object, "replicas", replicas);

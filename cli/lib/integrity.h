@@ -71,6 +71,10 @@ struct integrity {
 		char problem[256]; /* why the schedule has stopped, with the remedy; "": it has not
 				    */
 	} snapshots;
+	struct {
+		uint64_t count;
+		char paths[8192]; /* the first ones, escaped, each with a newline */
+	} conflicts;
 	bool is_checking_objects, has_checked_objects; /* for SCRUB_CHECK_OBJECTS */
 	bool is_unreadable; /* a part of the server's replica */
 	bool has_failed_sync; /* so every fsync fails */
@@ -86,7 +90,7 @@ int integrity_ask(const struct cli_node *n, const struct config *c, const int *n
 		  struct integrity *list, size_t nr);
 /* Takes the reply to scrub_control. 0 or -EBADMSG. */
 int integrity_parse(struct integrity *it, const char *text, size_t len);
-/* Adds the fields "damaged", "loss", "scrub", "snapshots" and "replicas" to OBJECT. */
+/* Adds the fields "damaged", "loss", "conflicts", "scrub", "snapshots" and "replicas". */
 void integrity_add_json(const struct integrity *it, json_t *object);
 /* Completes "NODE ...": "is down". */
 const char *integrity_err_text(int err);

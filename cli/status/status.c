@@ -244,6 +244,8 @@ void status_hide_private(struct status *s)
 	drift_hide_private(s->shared);
 	for (size_t i = 0; s->jobs && i < s->config->nr_jobs; i++)
 		s->jobs[i].why[0] = '\0';
+	for (size_t i = 0; s->integrity && i < s->config->nr_fs; i++)
+		s->integrity[i].conflicts.paths[0] = '\0';
 }
 
 void status_free_p(struct status **slot)

@@ -202,6 +202,24 @@ static void print_losses(const struct status *s)
 	}
 }
 
+/* No fault: nothing is lost. Users other than root get no paths. */
+static void print_conflicts(const struct integrity *it)
+{
+	uint64_t nr_unnamed = it->conflicts.count;
+
+	if (!it->conflicts.count)
+		return;
+	printf("\nCONFLICT: filesystem %s keeps changes of a node that was cut off under other "
+	       "names:\n",
+	       it->name);
+	for (const char *at = it->conflicts.paths; *at; at = strchr(at, '\n') + 1, nr_unnamed--)
+		printf("  %.*s\n", (int)strcspn(at, "\n"), at);
+	if (nr_unnamed)
+		printf("  %" PRIu64 " not shown; find /cluster -name '*conflict-*' lists them\n",
+		       nr_unnamed);
+	puts("Another node had changed the same files. Rename or remove each of these.");
+}
+
 /* No fault: a plain power loss leaves such blocks too. */
 static void print_uncertain(const struct status *s)
 {
@@ -512,6 +530,8 @@ static void print_table(const struct status *s, bool is_short)
 		print_losses(s);
 		status_print_volume_losses(s);
 		print_uncertain(s);
+		for (size_t i = 0; i < c->nr_fs; i++)
+			print_conflicts(&s->integrity[i]);
 	}
 	print_corosync(s);
 	disks_print_problems(s->disks);

@@ -33,6 +33,7 @@
 #include "cluster/local/job_times.h"
 
 #define JOB_ID_MAX 64u
+#define JOB_ID_RESTARTS "supervised-" /* The id of a job of `cfs run --restart` begins so. */
 #define JOB_PIDS_MAX 65536u
 
 struct job_pid {

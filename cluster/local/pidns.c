@@ -41,6 +41,22 @@ int pidns_open(uint32_t thread, struct pidns *ret_ns)
 	return take_fd(open(PROC_PATH("%u/ns/pid", thread), O_RDONLY | O_CLOEXEC), ret_ns);
 }
 
+uint64_t pidns_outermost(uint32_t thread)
+{
+	struct pidns at, parent;
+	uint64_t ino = 0;
+
+	if (pidns_open(thread, &at) < 0)
+		return 0;
+	/* The kernel refuses the parent of our own namespace. */
+	for (; !take_fd(ioctl(at.fd, NS_GET_PARENT), &parent); at = parent) {
+		ino = at.ino;
+		close(at.fd);
+	}
+	close(at.fd);
+	return ino;
+}
+
 int pidns_contains_by_proc(const struct pidns *ns, uint32_t thread)
 {
 	struct pidns at = { .fd = -1 };

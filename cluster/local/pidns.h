@@ -16,6 +16,8 @@ struct pidns {
 bool pidns_is_initial(void);
 /* The namespace of THREAD. 0 or -errno. */
 int pidns_open(uint32_t thread, struct pidns *ret_ns);
+/* The inode number of the outermost namespace below ours that has THREAD; 0: there is none. */
+uint64_t pidns_outermost(uint32_t thread);
 /* 1 if THREAD is in NS or in a namespace below it; 0 if it is not, or is gone; or -errno. */
 int pidns_contains(const struct pidns *ns, uint32_t thread);
 /* The same through /proc, which kernels before Linux 6.11 need. */

@@ -51,6 +51,8 @@ const SENTENCES: Record<string, string> = {
 	"replica-lost": "The replica of {fs} on {node} fell out of sync.",
 	"replica-synced": "The replica of {fs} on {node} is in sync.",
 	"fs-uncertain-blocks": "The filesystem {fs} has blocks that a power loss left unverified.",
+	"fs-conflict":
+		"Changes that {node} made in {fs} conflict with another node's[, and are in {path}].",
 	"fs-data-loss": "The filesystem {fs} has or may have lost data.",
 	"fs-loss-acknowledged": "The loss of data in {fs} was acknowledged.",
 	"hook-failed": "The hook {hook} failed[ on {node}].",

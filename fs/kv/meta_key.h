@@ -32,6 +32,8 @@ enum {
 	META_WALK = 'W',    /* W ino:be64            what is in the directory may have another tree's number */
 	META_UNDO = 'N',    /* N log:be64 seq:be64   a record of an undo log; seq 0 is its header */
 	META_CLAIM = 'K',   /* K ino:be64            an undo log has records of the inode */
+	META_CONFLICT = 'k', /* k ino:be64           it keeps changes that conflict with another node's */
+	META_JOURNAL = '!',  /* !                    never stored: a mount's note of the call behind a change */
 	META_VERSION = 'Y', /* Y key 0 snapshot:be32  what a snapshot reads instead of that key */
 	META_VERSION_INDEX = 'y', /* y snapshot:be32 ino:be64 letter rest   there is such a version */
 	META_SAVED_BLOCKS = 'b',  /* b ino:be64 index:be32   only within the two above */
@@ -68,6 +70,7 @@ struct meta_key {
 #define KEY_WALK(ino) KEY_OF(META_WALK, ino)
 #define KEY_UNDO(log, seq) meta_key_add(KEY_OF(META_UNDO, log), seq, 8)
 #define KEY_CLAIM(ino) KEY_OF(META_CLAIM, ino)
+#define KEY_CONFLICT(ino) KEY_OF(META_CONFLICT, ino)
 #define KEY_TRIMMED(ino) KEY_OF(META_TRIMMED, ino)
 #define KEY_REWRITTEN(ino, lsn, off) meta_key_add(meta_key_add(KEY_OF(META_REWRITTEN, ino), lsn, 8), off, 8)
 #define KEY_HOLE(ino, end) meta_key_add(KEY_OF(META_HOLE, ino), end, 8)

@@ -9,6 +9,7 @@
 #include "fs/ops/op_impl.h"
 #include "fs/ops/undo_capture.h"
 #include "fs/ops/undo_revert.h"
+#include "fs/reapply/guard.h"
 #include "fs/snapshot/dirs.h"
 #include "fs/snapshot/query.h"
 #include "fs/snapshot/ranges.h"
@@ -93,6 +94,20 @@ static int run_logged(struct op_env *env, enum msg_type type, const void *req, v
 	return r;
 }
 
+/* A name that is to be new needs no guard, because the operation refuses one that is taken. */
+static int check_guard(struct op_env *env, const struct op_needs *needs)
+{
+	struct wire_reader rd = wire_reader_of(needs->reapply);
+	struct wire_reapply_guard g = { 0 };
+	int r = wire_get_reapply_guard(&rd, &g) < 0 ? -EINVAL : reapply_check_inodes(env->view, env->session, &g);
+
+	for (size_t i = 0; !r && i < OP_NAMES_MAX && needs->names[i].parent; i++)
+		if (needs->names[i].use != OP_NAME_NEW && *needs->names[i].entry)
+			r = reapply_check_name(env->view, needs->names[i].parent, needs->names[i].entry, i ? g.new_named : g.named);
+	env->made = g.made;
+	return r;
+}
+
 /* A limit of this filesystem refuses at once, so the root is not asked for what could not be used. */
 static int settle_quota(struct op_env *env, struct txn *txn, bool force)
 {
@@ -109,21 +124,26 @@ static int settle_quota(struct op_env *env, struct txn *txn, bool force)
 int op_execute(struct op_env *env, enum msg_type type, const void *req, void *rep, struct txn *txn)
 {
 	struct op_needs needs;
+	bool is_repeated;
 	int r;
 
 	if (!op_is_change(type))
 		return op_run(env, type, req, rep, NULL);
 	needs = op_needs(type, req);
 	env->room.taken = needs.room;
-	r = (needs.undo && needs.undo->log ? run_logged : op_run)(env, type, req, rep, txn);
+	/* Its program was promised quota and room long ago. */
+	is_repeated = needs.reapply && needs.reapply->len;
+	r = is_repeated ? check_guard(env, &needs) : 0;
+	if (!r)
+		r = (needs.undo && needs.undo->log ? run_logged : op_run)(env, type, req, rep, txn);
 	if (r < 0 || txn_is_empty(txn))
 		env->room.taken = 0;
 	/* Quota comes before room: who is over his limit is told so on a full disk, too. */
 	txn->charges.session = env->session;
 	if (!r)
-		r = settle_quota(env, txn, !needs.quota || env->ignores_quota);
+		r = settle_quota(env, txn, !needs.quota || env->ignores_quota || is_repeated);
 	if (!r)
-		r = room_settle(&env->room, env->view, needs.root);
+		r = room_settle(&env->room, env->view, needs.root || is_repeated);
 	if (r < 0)
 		txn_clear(txn);
 	return r;

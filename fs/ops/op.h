@@ -19,6 +19,7 @@ struct op_env {
 	unsigned level;		/* the cluster's; only changes look at it */
 	uint64_t session;	/* whose promises it may use; 0: nobody's */
 	uint64_t tenure;	/* who owns the inodes that are made (own.h); 0: nobody */
+	uint64_t made;		/* the number of a new inode that a mount has made before (fs/reapply/guard.h); 0: the next one */
 	struct wire_logpos pos; /* the position a change made now will have */
 	uint64_t now_ns;	/* realtime */
 	uint64_t served_ms;	/* the filesystem's own clock, fs/quota/quota.h */

@@ -77,7 +77,7 @@ int op_new_inode(struct op_env *env, const struct inode *dir, const struct wire_
 	txn->nr_made++;
 	save_counters(env, txn);
 	*ret_inode = (struct inode){
-		.ino = env->view->counters.next_ino,
+		.ino = env->made ?: env->view->counters.next_ino,
 		.mode = mode,
 		.nlink = S_ISDIR(mode) ? 2 : 1,
 		.uid = cred->uid,

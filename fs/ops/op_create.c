@@ -5,6 +5,7 @@
 #include "fs/inode/acl.h"
 #include "fs/ops/op_impl.h"
 #include "fs/ops/tree.h"
+#include "fs/reapply/conflict.h"
 
 /* The file is an orphan from the start: it lives while its session holds it open, unless a link gives it a name. */
 static int create_tmpfile(struct op_env *env, const struct msg_create_req *req, struct msg_create_rep *rep, struct txn *txn)
@@ -136,4 +137,11 @@ int op_link(struct op_env *env, const struct msg_link_req *req, struct msg_link_
 	inode_to_attr(&in, &rep->attr);
 	inode_to_attr(&dir, &rep->dir_attr);
 	return 0;
+}
+
+int op_conflict_note(struct op_env *env, const struct msg_conflict_note_req *req, struct msg_conflict_note_rep *rep, struct txn *txn)
+{
+	(void)rep;
+	/* The mount may have learned of the level first. */
+	return env->level < FILEOP_LEVEL_REAPPLY ? -EAGAIN : conflict_save(txn, &req->conflict);
 }

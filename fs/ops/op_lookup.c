@@ -2,6 +2,7 @@
 /* lookup, getattr, readlink, statfs. */
 #include "fs/objects/space.h"
 #include "fs/ops/op_impl.h"
+#include "fs/ops/path.h"
 
 #include <sys/param.h>
 
@@ -110,4 +111,20 @@ int op_statfs(struct op_env *env, const struct msg_statfs_req *req, struct msg_s
 	rep->files = env->view->counters.nr_inodes + rep->ffree;
 	rep->namelen = WIRE_NAME_MAX;
 	return clip_to_tree(env, req->ino, rep);
+}
+
+int op_locate(struct op_env *env, const struct msg_locate_req *req, struct msg_locate_rep *rep)
+{
+	struct inode in;
+	struct path p;
+	int r = inode_load(env->view, req->ino, &in);
+
+	if (r < 0)
+		return r;
+	r = path_find(env->view, &(struct wire_cred){ 0 }, req->ino, &p);
+	if (r < 0 && r != -ENAMETOOLONG)
+		return r;
+	r = wire_put_bytes(env->scratch, p.buf + p.at, sizeof(p.buf) - p.at);
+	*rep = (struct msg_locate_rep){ in.parent, op_scratch(env).p };
+	return r;
 }

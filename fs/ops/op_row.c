@@ -4,6 +4,7 @@
 
 #include <fcntl.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
 
 #include "fs/quota/room.h"
@@ -17,6 +18,7 @@
 #define BY_ROOT (!q->cred.uid)
 #define LOCAL .local = true, .of_snapshot = true
 #define UNDOABLE .undo = &q->undo
+#define REAPPLIABLE .reapply = &q->reapply
 
 #define NAME(use) .names = { { q->parent, q->entry, use } }, .cred = &q->cred
 #define STORES(len, by_root) .room = ROOM_META + (len), .root = (by_root), .quota = true
@@ -73,4 +75,21 @@ struct op_outcome op_outcome(enum msg_type type, const void *req, const void *re
 #undef OP
 	}
 	return (struct op_outcome){ 0 };
+}
+
+struct op_reapply op_reapply(enum msg_type type, const void *req, const void *rep)
+{
+	static const union op_reply no_reply;
+
+	switch ((int)type) {
+#define REAPPLY(name, ...)                                                                               \
+	case MSG_##name: {                                                                               \
+		struct msg_##name##_req *q = (struct msg_##name##_req *)req;                             \
+		__attribute__((unused)) const struct msg_##name##_rep *p = rep ? rep : &no_reply.name; \
+		return (struct op_reapply){ .cred = &q->cred, __VA_ARGS__ };                             \
+	}
+#include "fs/reapply/reapply.def"
+#undef REAPPLY
+	}
+	return (struct op_reapply){ 0 };
 }

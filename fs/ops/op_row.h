@@ -89,6 +89,8 @@ struct op_needs {
 	const struct wire_cred *cred; /* after EPERM or EACCES it is worth asking again with a proof in here */
 	const struct wire_blob *extents; /* changes of backing files that a mount has acknowledged already */
 	const struct wire_undo_tag *undo; /* NULL: no undo log can record this change */
+	const struct wire_blob *reapply;	  /* NULL: a mount cannot repeat this change after a fence; empty: it does not now */
+	const struct wire_conflict *conflict; /* It reports this one. */
 	const struct msg_undo_revert_req *reverts; /* Only that log tells what it changes, so its sender's caches are revoked too. */
 };
 
@@ -134,10 +136,32 @@ union op_reply {
 #undef OP
 };
 
+struct op_name_field {
+	uint64_t *dir; /* NULL: it has no such name */
+	const char **entry;
+};
+
+/* A row of fs/reapply/reapply.def. The pointers lead into the request, so that it can be aimed at a conflict file. */
+struct op_reapply {
+	enum op_reapply_kind { OP_MAKES_NAME = 1, OP_RENAMES, OP_EXCHANGES, OP_REMOVES, OP_CHANGES_DATA, OP_CHANGES_ATTR } kind;
+	const struct wire_cred *cred;
+	struct op_name_field old_name, new_name;
+	bool is_nameless;    /* Its new file gets no name. */
+	uint64_t *ino;	     /* of a change that concerns no name */
+	bool goes_by_rights; /* Another node's write is no reason to leave it out. */
+	uint32_t *flags, data_flags; /* A conflict file gets only these of them. */
+	struct msg_write_req *write;
+	const struct msg_copy_range_req *copy;
+	/* These need the reply. The first three are those of a reapply_guard. */
+	uint64_t made, named, new_named, loses_name;
+};
+
 /* Does it change the filesystem? Then it needs a slot, happens exactly once, and is replicated. */
 bool op_is_change(enum msg_type type);
 /* Both give zeros for a message that has no row. */
 struct op_needs op_needs(enum msg_type type, const void *req);
 struct op_outcome op_outcome(enum msg_type type, const void *req, const void *rep);
+/* The same. REP may be NULL. */
+struct op_reapply op_reapply(enum msg_type type, const void *req, const void *rep);
 
 #endif

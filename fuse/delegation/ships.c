@@ -11,6 +11,7 @@
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/log.h"
+#include "fuse/delegation/reapply.h"
 #include "fuse/delegation/window.h"
 #include "fuse/objects/upload.h"
 #include "fuse/restart/cargo.h"
@@ -22,8 +23,6 @@
 enum { GATHER_MS = 4, GATHERS_MAX = 3, COMPANY = 8 };
 /* Bulk writes wait longer, so that they fill an object. A ship waits at most UPLOAD_MS for that to be stored. */
 enum { BULK_GATHERS_MAX = 25, BULK_BYTES = 8 << 10, UPLOAD_MS = 15000, NOTICE_MS = 300 };
-/* Not even a soft mount gives a ship up: its programs were answered. */
-#define NEVER_MS (UINT64_MAX / 2)
 
 struct ship {
 	struct client_op op; /* first */
@@ -33,6 +32,8 @@ struct ship {
 	struct cargo_packed packed;
 	struct upload *upload;
 	uint64_t launched_ms;
+	bool has_come_back; /* The server has refused it, so the client has it no longer. */
+	bool is_stranded; /* Its tenure has ended, and its changes are repeated. */
 	struct wire_writer handovers;
 	struct ship *prev, *next;
 };
@@ -51,6 +52,8 @@ struct ships {
 	struct msg_ship_req notice_msg;
 	struct ship *under_way;	      /* by their numbers */
 	struct window window;
+	struct reapply *reapply;		/* NULL: no ship is stranded */
+	bool any_back;			/* one has come back */
 	uint64_t lost_first, lost_last; /* numbers of the ships that were lost last; 0: none */
 };
 
@@ -81,6 +84,11 @@ static void lose(struct ship *sh, const char *why)
 
 	if (!sh->cargo)
 		return;
+	for (struct ship *later = sh; later; later = later->next)
+		if (later->cargo)
+			reapply_rule_out(later->cargo);
+	if (s->loading)
+		reapply_rule_out(s->loading);
 	if (s->lost_last != UINT64_MAX)
 		log_warn("mount", "changes below %s in filesystem %u were not written back and are lost: %s", sh->t->m->conf.dir, sh->t->fs, why);
 	for (size_t at = 0; batch_next(sh->packed.keys.p, sh->packed.keys.len, &at, &it) > 0;)
@@ -134,16 +142,10 @@ static void note_uploaders(struct fstree *t, const struct msg_ship_rep *rep)
 		t->nr_uploaders = rep->nr_uploaders;
 }
 
-static void on_arrival(struct client_op *op, int status, const void *rep)
+static void finish(struct ship *sh)
 {
-	struct ship *sh = (struct ship *)op;
 	struct fstree *t = sh->t;
 
-	note_uploaders(t, rep);
-	if (status < 0 && !op->refusal && !client_is_gone(t->client))
-		lose(sh, strerror(-status));
-	if (sh->cargo && sh->cargo->is_large)
-		window_adapt(&t->ships->window, !status && sh->msg.parts.len, sh->launched_ms, uv_now(t->loop));
 	if (sh->cargo)
 		drop_cargo(t->ships, sh->cargo);
 	if (sh->msg.flags & SHIP_LAST) {
@@ -153,6 +155,38 @@ static void on_arrival(struct client_op *op, int status, const void *rep)
 	}
 	ship_free(t->ships, sh);
 	t->ships->arrived(t);
+}
+
+/* A server that refuses a ship ends the tenure and fences the session. The next session stores what it can of the changes. */
+static bool comes_back(struct ship *sh)
+{
+	struct client *client = sh->t->client;
+	const bool follows_one = sh->t->ships->any_back;
+
+	if (!follows_one && !(sh->cargo && reapply_is_possible(sh->cargo)))
+		return false;
+	sh->has_come_back = sh->t->ships->any_back = true;
+	if (!follows_one) {
+		client_pause(client, true);
+		client_reopen(client);
+	}
+	return true;
+}
+
+static void on_arrival(struct client_op *op, int status, const void *rep)
+{
+	struct ship *sh = (struct ship *)op;
+	struct fstree *t = sh->t;
+	const bool is_refused = status < 0 && !op->refusal && !client_is_gone(t->client);
+
+	note_uploaders(t, rep);
+	if (sh->cargo && sh->cargo->is_large)
+		window_adapt(&t->ships->window, !status && sh->msg.parts.len, sh->launched_ms, uv_now(t->loop));
+	if (is_refused && comes_back(sh))
+		return;
+	if (is_refused)
+		lose(sh, strerror(-status));
+	finish(sh);
 }
 
 static void on_uploaded(void *ctx)
@@ -207,7 +241,8 @@ static void launch(struct ships *s, struct cargo *cargo, uint8_t flags, bool is_
 					 .batch = sh->packed.keys,
 					 .extents = sh->packed.extents,
 					 .handovers = { sh->handovers.buf, (uint32_t)sh->handovers.len } };
-	sh->op = (struct client_op){ .type = MSG_ship, .req = &sh->msg, .done = on_arrival, .core.soft_ms = NEVER_MS };
+	/* Its programs were answered, so it is never given up. */
+	sh->op = (struct client_op){ .type = MSG_ship, .req = &sh->msg, .done = on_arrival, .core.soft_ms = CLIENT_NEVER_MS };
 	sh->upload = is_new ? upload_begin(t, &sh->msg, on_uploaded, sh) : NULL;
 	sh->op.core.is_held = sh->upload;
 	sh->launched_ms = uv_now(t->loop);
@@ -384,27 +419,90 @@ static void void_stores(struct ship *sh)
 	}
 }
 
-void ships_opened(struct fstree *t, const struct msg_session_open_rep *rep)
+static void finish_those_back(struct ships *s)
 {
+	s->any_back = false;
+	for (struct ship *sh = s->under_way, *next; sh; sh = next) {
+		next = sh->next;
+		if (sh->has_come_back)
+			finish(sh);
+	}
+}
+
+static void on_reapplied(struct fstree *t)
+{
+	for (struct ship *sh = t->ships->under_way; sh; sh = sh->next)
+		sh->is_stranded = false;
+	reapply_free(TAKE_PTR(t->ships->reapply));
+	finish_those_back(t->ships);
+}
+
+/* It stays in the client's queue, which is paused, and ends there when its changes are stored. */
+static void strand(struct ship *sh)
+{
+	struct ships *s = sh->t->ships;
+
+	if (!s->reapply)
+		s->reapply = or_abort(reapply_new(sh->t, on_reapplied));
+	if (reapply_add(s->reapply, sh->cargo) < 0)
+		or_abort(NULL);
+	sh->is_stranded = true;
+}
+
+void ships_opened(struct fstree *t, const struct msg_session_open_rep *rep, bool servers_have_lost)
+{
+	static const char after_loss[] = "the servers lost changes that came before them";
 	struct ships *s = t->ships;
 
+	if (s->reapply && servers_have_lost)
+		reapply_abandon(s->reapply);
 	for (struct ship *sh = s->under_way; sh; sh = sh->next) {
+		if (sh->is_stranded && servers_have_lost)
+			lose(sh, after_loss);
 		if (sh->op.refusal)
 			continue;
-		if (rep->tenure == sh->msg.tenure) {
+		if (rep->tenure == sh->msg.tenure && !s->any_back) {
 			renew_handovers(sh);
 			continue;
 		}
 		sh->op.refusal = -ESTALE;
 		if (sh->msg.number <= rep->shipped)
 			continue;
-		lose(sh, "this mount was unreachable while another mount needed the files, or the servers lost power");
+		if (sh->cargo && !servers_have_lost && reapply_is_possible(sh->cargo))
+			strand(sh);
+		else
+			lose(sh, servers_have_lost ? after_loss : "this mount was unreachable while another mount needed the files");
 		void_stores(sh);
 	}
+	for (struct ship *sh = s->under_way; sh; sh = sh->next)
+		if (sh->is_stranded)
+			reapply_note_ended_jobs(sh->cargo);
 	if (s->lost_last == UINT64_MAX) {
 		s->lost_last = t->kept->last_ship;
 		client_follow_ship(t->client, ++t->kept->last_ship);
 	}
+	if (!s->reapply && s->any_back) {
+		finish_those_back(s);
+		client_pause(t->client, false);
+	}
+}
+
+void ships_encode_holds(struct fstree *t, struct wire_writer *opens)
+{
+	const size_t len = opens->len;
+	size_t nr_left = 0;
+
+	for (struct ship *sh = t->ships->under_way; sh; sh = sh->next)
+		nr_left += sh->cargo && reapply_is_possible(sh->cargo) ? reapply_encode_holds(sh->cargo, opens) : 0;
+	if (!nr_left)
+		opens->len = len;
+}
+
+void ships_note_lost_lock(struct fstree *t, uint32_t uid, uint64_t ino)
+{
+	for (struct ship *sh = t->ships->under_way; sh; sh = sh->next)
+		if (sh->cargo)
+			reapply_note_lost_lock(sh->cargo, uid, ino);
 }
 
 /* ---- life ---- */
@@ -489,6 +587,7 @@ void ships_stop(struct fstree *t)
 		return;
 	for (struct ship *sh = t->ships->under_way; sh; sh = sh->next)
 		upload_free(TAKE_PTR(sh->upload));
+	reapply_free(TAKE_PTR(t->ships->reapply));
 	uv_timer_stop(&t->ships->timer);
 	uv_close((uv_handle_t *)&t->ships->notice_timer, notice_timer_closed);
 }

@@ -4,8 +4,9 @@
  * takes to find another server or to start another daemon.
  *
  * Ships are numbered, and every request says which it must not overtake, so the server sees a beginning of what the mount's programs
- * did. Only a session that opens anew can find that its tenure was taken away. The ships that are left are lost then, and so is
- * every change that was to follow them.
+ * did. Only a session that opens anew can find that its tenure was taken away. The changes in the ships that are left are then
+ * repeated one by one (reapply.h). If the servers have lost what came before them, they are lost too, and so is every change that was to
+ * follow them.
  */
 #ifndef CFS_FUSE_SHIPS_H
 #define CFS_FUSE_SHIPS_H
@@ -43,7 +44,11 @@ bool ships_owe(const struct fstree *t, uint64_t number);
 bool ships_are_kept(const struct fstree *t);
 
 /* The session is open, and nothing has been sent under it yet. */
-void ships_opened(struct fstree *t, const struct msg_session_open_rep *rep);
+void ships_opened(struct fstree *t, const struct msg_session_open_rep *rep, bool servers_have_lost);
+/* Appends what the session has to hold while changes are repeated. */
+void ships_encode_holds(struct fstree *t, struct wire_writer *opens);
+/* Another node has got a lock of INO that the user UID held here. */
+void ships_note_lost_lock(struct fstree *t, uint32_t uid, uint64_t ino);
 /* 0, or -EIO: OP follows what is lost, or is the first to use a file of which something is. */
 int ships_refuse(struct fstree *t, const struct client_op *op);
 

@@ -12,6 +12,8 @@
 #include "cluster/config/times.h"
 #include "common/nsec.h"
 #include "fs/ops/own.h"
+#include "fuse/delegation/journal.h"
+#include "fuse/delegation/leased_jobs.h"
 #include "fuse/delegation/owned.h"
 #include "fuse/delegation/ships.h"
 #include "fuse/objects/upload.h"
@@ -42,6 +44,7 @@ struct tenure {
 	struct owned *owned; /* NULL: there is no tenure, or its last ship is under way */
 	struct owned *ended; /* what is not freed yet of the last one */
 	bool begun;	     /* the server has said that it knows it */
+	bool has_journal;    /* Either all its changes have an entry, or none has. */
 	unsigned nr_refusals; /* of tenures, in a row */
 	uint64_t begin_at_ms;
 	uint64_t used_ms;
@@ -50,6 +53,8 @@ struct tenure {
 	uint64_t reaped_ms; /* when they were looked at last */
 	uint64_t next_ino, end_ino; /* numbers that the last tenure has left */
 	struct txn txn;
+	struct wire_writer entry_buffer;
+	struct leased_jobs leased_jobs;
 	struct request *waiting, **last_waiting;
 	struct settler *settlers;
 	uv_timer_t timer;
@@ -175,6 +180,7 @@ static int begin(struct tenure *te)
 	if (r < 0)
 		return r;
 	k->tenure = id;
+	te->has_journal = confwatch_config(te->t->m->watch)->level >= FILEOP_LEVEL_REAPPLY;
 	owned_use_numbers(te->owned, te->next_ino, te->end_ino);
 	te->used_ms = uv_now(te->t->loop);
 	uv_timer_start(&te->timer, on_timer, te->waiting ? 0 : LOOK_MS, 0);
@@ -188,6 +194,7 @@ static void forget(struct tenure *te)
 	owned_free(te->ended);
 	te->ended = owned_free_some(te->owned, SWEPT_INODES);
 	te->owned = NULL;
+	leased_jobs_release(&te->leased_jobs);
 	te->begun = te->has_orphans = false;
 	te->take.refusal = -ESTALE; /* It must not begin the tenure anew. */
 	wake(te->t);
@@ -462,7 +469,9 @@ static bool reap(struct tenure *te, const struct owned_inode *in)
 	if (!owned_is_orphan(in))
 		return false;
 	txn_clear(&te->txn);
-	return is_in_use(te, in) || owned_reap(te->owned, in->ino, &te->txn) < 0 || commit(te, NULL) <= 0;
+	if (is_in_use(te, in) || owned_reap(te->owned, in->ino, &te->txn) < 0)
+		return true;
+	return (te->has_journal && journal_add_blank(&te->txn) < 0) || commit(te, NULL) <= 0;
 }
 
 /* True: the server has never heard of this hold. */
@@ -504,6 +513,13 @@ static void answer(struct request *rq, int status, const void *rep)
 	rq->op.done(&rq->op, status, status < 0 ? NULL : rep);
 }
 
+static int add_entry(struct tenure *te, const struct request *rq, const struct fs_view *view, const union op_reply *rep)
+{
+	const uint32_t job = leased_job_of(&te->leased_jobs, te->t->m->conf.state_dir, request_thread(rq));
+
+	return journal_add(&te->txn, view, &(struct journal_call){ rq->op.type, &rq->msg, rep, job }, &te->entry_buffer);
+}
+
 /* False: the server has to do it, and *ret_lack says why. */
 static bool run(struct tenure *te, struct request *rq, const struct op_needs *needs, struct owned_lack *ret_lack)
 {
@@ -521,6 +537,8 @@ static bool run(struct tenure *te, struct request *rq, const struct op_needs *ne
 		return true;
 	if (!status)
 		status = client_check(te->t->client, &rq->op);
+	if (!status && te->has_journal && !txn_is_empty(&te->txn))
+		status = add_entry(te, rq, env.view, &a.rep);
 	done = status || txn_is_empty(&te->txn) ? 1 : commit(te, a.unique ? &a : NULL);
 	if (!done)
 		wait_here(te, rq);
@@ -700,6 +718,8 @@ static void timer_closed(uv_handle_t *h)
 	owned_free(te->owned);
 	owned_free(te->ended);
 	txn_release(&te->txn);
+	wire_writer_release(&te->entry_buffer);
+	leased_jobs_release(&te->leased_jobs);
 	batch_release(&te->quotas);
 	free(te);
 }

@@ -131,10 +131,11 @@ static void tell_if_outdated(struct fstree *t)
 static void on_opened(struct fstree *t, const struct msg_session_open_rep *rep)
 {
 	struct kept_tree *k = t->kept;
+	const bool has_loss = k->was_open && (rep->loss.epoch != k->loss.epoch || rep->loss.lsn != k->loss.lsn);
 
-	if (k->was_open && (rep->loss.epoch != k->loss.epoch || rep->loss.lsn != k->loss.lsn))
+	if (has_loss)
 		note_loss(t);
-	ships_opened(t, rep);
+	ships_opened(t, rep, has_loss);
 	k->loss = rep->loss;
 	k->was_open = true;
 	t->nr_openings++;
@@ -181,14 +182,20 @@ static void encode_holds(struct fstree *t, struct wire_writer *opens, struct wir
 {
 	fuse_op_forget_idle(t);
 	vnodes_encode_holds(t->vnodes, opens);
+	if (t->ships)
+		ships_encode_holds(t, opens);
 	locks_encode(t, locks);
 }
 
 /* A write's reply record may survive a loss of power that takes its data, so a change counts from its first sending on. */
 static int on_sending(struct fstree *t, struct client_op *op)
 {
-	int r = locks_refuse(t, op);
+	int r;
 
+	/* It has passed these checks when its program made it. */
+	if (op->core.is_reapply)
+		return 0;
+	r = locks_refuse(t, op);
 	pages_note_renewed(t, op);
 	if (!op->sent_losses)
 		op->sent_losses = t->kept->nr_losses + 1;

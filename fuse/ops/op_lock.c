@@ -29,6 +29,7 @@
 #include "common/bytes.h"
 #include "common/log.h"
 #include "common/proc.h"
+#include "fuse/delegation/ships.h"
 #include "fuse/kernel/caller.h"
 #include "fuse/kernel/inval.h"
 #include "fuse/restart/kept.h"
@@ -568,6 +569,8 @@ void locks_lost(struct fstree *t, const struct wire_blob *inos)
 		uint64_t ino = get_le64((const uint8_t *)inos->p + at);
 		struct vnode *in = vnode_find(t->vnodes, ino);
 
+		for (const struct lock_user *u = in ? in->locks.users : NULL; u; u = u->next)
+			ships_note_lost_lock(t, u->uid, ino);
 		filelocks_drop(t->locks, ino, client_session(t->client));
 		if (!in || in->locks.lost)
 			continue;

@@ -24,6 +24,11 @@ static uint8_t *extents_of(const struct cargo *c)
 	return (uint8_t *)((uintptr_t)c + offsetof(struct cargo, extents));
 }
 
+static bool is_journal(const struct batch_item *it)
+{
+	return *(const char *)it->key == META_JOURNAL;
+}
+
 static bool continues(const struct extent *last, const struct extent *e)
 {
 	return e->bytes && e->kind == last->kind && e->ino == last->ino && e->off == last->off + last->len;
@@ -31,18 +36,20 @@ static bool continues(const struct extent *last, const struct extent *e)
 
 /* ---- loading ---- */
 
-/* Returns their length. TO may be NULL. */
-static size_t copy_keys(const struct txn *txn, uint8_t *to)
+/* Returns their length. TO may be NULL. The cargo's extents end at EXTENTS_END with those of TXN. */
+static size_t copy_keys(const struct txn *txn, uint8_t *to, uint32_t extents_end)
 {
 	struct batch_item it;
 	size_t len = 0;
 
 	for (size_t at = 0, from = 0; batch_next(txn->meta.buf, txn->meta.len, &at, &it) > 0; from = at) {
-		if (!meta_key_inode(it.key, it.klen))
+		if (!meta_key_inode(it.key, it.klen) && !is_journal(&it))
 			continue;
 		if (to)
 			memcpy(to + len, txn->meta.buf + from, at - from);
 		len += at - from;
+		if (to && is_journal(&it))
+			put_le32(to + len - sizeof(extents_end), extents_end);
 	}
 	return len;
 }
@@ -59,7 +66,7 @@ static bool joins(const struct cargo *c, const struct txn *txn)
 
 uint64_t cargo_with(const struct cargo *c, const struct txn *txn)
 {
-	const uint64_t keys = keys_len(c) + copy_keys(txn, NULL);
+	const uint64_t keys = keys_len(c) + copy_keys(txn, NULL, 0);
 	const uint64_t extents = extents_len(c) + txn->extents.len - (joins(c, txn) ? EXTENT_HEADER : 0);
 	const uint64_t extents_max = c && c->is_large ? (uint64_t)LARGE_CARGO_EXTENTS_MAX : CARGO_EXTENTS_MAX;
 
@@ -93,8 +100,8 @@ static size_t add_extents(struct cargo *c, const struct txn *txn)
 
 void cargo_add(struct cargo *c, const struct txn *txn)
 {
-	const size_t keys = copy_keys(txn, c->keys + keys_len(c));
 	const uint64_t extents = joins(c, txn) ? join_extent(c, txn) : add_extents(c, txn);
+	const size_t keys = copy_keys(txn, c->keys + keys_len(c), (uint32_t)(extents_len(c) + extents));
 
 	c->weight += (uint32_t)keys;
 	__atomic_store_n(&c->lengths, c->lengths + (extents << 32 | keys), __ATOMIC_RELEASE);
@@ -108,6 +115,16 @@ void cargo_recover(struct cargo *c)
 	if (c->is_large && c->last_at < extents_len(c) &&
 	    extent_next(extents_of(c), extents_len(c), &(size_t){ c->last_at }, &last) < 0)
 		extent_set_end(extents_of(c), c->last_at, extents_len(c));
+}
+
+struct wire_blob cargo_keys(const struct cargo *c)
+{
+	return (struct wire_blob){ c->keys, (uint32_t)keys_len(c) };
+}
+
+const uint8_t *cargo_extents(const struct cargo *c)
+{
+	return extents_of(c);
 }
 
 /* ---- packing ---- */
@@ -141,11 +158,11 @@ static int sort_records(struct records *rs)
 	size_t n = 0;
 
 	for (size_t at = 0; batch_next(c->keys, keys_len(c), &at, &it) > 0;)
-		n++;
+		n += !is_journal(&it);
 	rs->v = calloc(n + 1, sizeof(*rs->v));
 	if (!rs->v)
 		return -ENOMEM;
-	for (size_t i = 0, at = 0; i < n; i++)
+	for (size_t i = 0, at = 0; i < n; i += !is_journal(&rs->v[i]))
 		batch_next(c->keys, keys_len(c), &at, &rs->v[i]);
 	qsort(rs->v, n, sizeof(*rs->v), by_key_and_age);
 	for (size_t i = 0; i < n; i++)

@@ -33,7 +33,10 @@ enum {
 
 /* The lengths with TXN in it; 0: it does not fit. C NULL: an empty one. */
 uint64_t cargo_with(const struct cargo *c, const struct txn *txn);
-/* It fits. Keys that belong to no inode are left out: the server works them out. */
+/*
+ * It fits. Keys that belong to no inode are left out: the server works them out. A journal entry (fuse/delegation/journal.h) stays, and
+ * its last four bytes get the length of the cargo's extents.
+ */
 void cargo_add(struct cargo *c, const struct txn *txn);
 static inline bool cargo_is_full(const struct cargo *c)
 {
@@ -41,6 +44,10 @@ static inline bool cargo_is_full(const struct cargo *c)
 }
 /* For a cargo of an earlier daemon, which may have been killed in cargo_add(). */
 void cargo_recover(struct cargo *c);
+
+/* All its records as they were added, and the extents that go with them. */
+struct wire_blob cargo_keys(const struct cargo *c);
+const uint8_t *cargo_extents(const struct cargo *c);
 
 /* What is sent. Its blobs borrow from the cargo and from `own`. */
 struct cargo_packed {

@@ -429,6 +429,13 @@ void client_release(struct client *cl, struct client_op *op)
 		step(cl, &(struct core_event){ .kind = CORE_EV_TICK }, NULL);
 }
 
+void client_pause(struct client *cl, bool is_paused)
+{
+	cl->core.is_paused = is_paused;
+	if (!is_paused && !cl->closing)
+		uv_timer_start(&cl->tick, on_tick, 0, 0);
+}
+
 void client_follow_ship(struct client *cl, uint64_t number)
 {
 	cl->last_ship = number;

@@ -19,6 +19,9 @@ struct client;
 struct confwatch;
 struct fstree;
 
+/* As core.soft_ms: not even a soft mount gives the operation up. */
+#define CLIENT_NEVER_MS (UINT64_MAX / 2)
+
 /*
  * One file operation under way; embedded by its owner, who fills type, req and done. REQ points to the message struct
  * with its ophdr in front, which the client fills in; it and all it borrows stay until DONE. DONE gets the server's
@@ -75,6 +78,8 @@ void client_follow_ship(struct client *cl, uint64_t number);
 void client_submit_ship(struct client *cl, struct client_op *op, uint64_t number);
 /* OP was submitted with core.is_held, and may be sent now. */
 void client_release(struct client *cl, struct client_op *op);
+/* While it is paused, only operations with core.overtakes are sent. */
+void client_pause(struct client *cl, bool is_paused);
 uint64_t client_last_ship(const struct client *cl);
 /* Was the filesystem destroyed? */
 bool client_is_gone(const struct client *cl);

@@ -428,11 +428,28 @@ void core_step(struct client_core *c, const struct core_event *ev, uint64_t now_
 	*ret_update = u;
 }
 
+/* Changes that wait behind it may have all other slots. */
+static void take_reapply_slot(struct client_core *c, struct core_op *op)
+{
+	const uint32_t i = c->nr_slots < CORE_SLOTS_MAX ? c->nr_slots : CORE_SLOTS_MAX - 1;
+	struct core_slot *slot = &c->slots[i];
+
+	if (slot->ident != op->ident) {
+		slot->seq++;
+		__atomic_store_n(&slot->ident, op->ident, __ATOMIC_RELEASE);
+	}
+	use_slot(op, slot, i);
+}
+
 /* A slot for a change: a bounced one keeps its own, a new one takes any that is free. */
 static bool take_slot(struct client_core *c, struct core_op *op)
 {
 	if (!op->change || op->has_slot)
 		return true;
+	if (op->is_reapply) {
+		take_reapply_slot(c, op);
+		return true;
+	}
 	for (uint32_t i = 0; i < c->nr_slots; i++) {
 		struct core_slot *slot = &c->slots[i];
 
@@ -450,7 +467,7 @@ static bool take_slot(struct client_core *c, struct core_op *op)
 
 struct core_op *core_take(struct client_core *c, uint64_t now_ms)
 {
-	bool is_behind_held = false;
+	bool is_behind_held = c->is_paused;
 	struct core_op *op;
 
 	if (c->state != CORE_READY)

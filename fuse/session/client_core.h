@@ -71,6 +71,7 @@ struct core_op {
 	bool again;  /* the kernel asks a second time: an earlier daemon may have sent it */
 	bool is_held; /* It is not ready to be sent, and later operations wait behind it, */
 	bool overtakes; /* unless they depend on none before them. */
+	bool is_reapply;	/* It has the slot behind all others, and the same number there whenever it has the same `ident`. */
 	bool has_slot;
 	bool given_up; /* whoever wanted it does not any more: it is not sent again */
 	enum core_op_state state;
@@ -127,6 +128,7 @@ struct client_core {
 	uint64_t soft_ms; /* 0: wait for ever; else -EIO for what could not be sent for this long */
 
 	bool gone;
+	bool is_paused;	 /* Only operations that overtake are sent. */
 	uint32_t server; /* of the configuration */
 	uint64_t epoch;
 	uint32_t node; /* of the connection or attempt; 0 without */

@@ -9,12 +9,11 @@
 #include <sys/param.h>
 #include <sys/wait.h>
 
-#define ID_PREFIX "supervised-"
 #define ID_PAIRED "-paired"
 
 void restart_id_format(uint64_t key, uint32_t count, bool is_paired, char ret_id[JOB_ID_MAX])
 {
-	snprintf(ret_id, JOB_ID_MAX, ID_PREFIX "%016" PRIx64 "-%u%s", key, count,
+	snprintf(ret_id, JOB_ID_MAX, JOB_ID_RESTARTS "%016" PRIx64 "-%u%s", key, count,
 		 is_paired ? ID_PAIRED : "");
 }
 
@@ -25,9 +24,9 @@ bool restart_id_is_paired(const char *id)
 
 uint64_t restart_id_key(const char *id)
 {
-	const size_t len = strlen(ID_PREFIX);
+	const size_t len = strlen(JOB_ID_RESTARTS);
 
-	return strncmp(id, ID_PREFIX, len) != 0 ? 0 : strtoull(id + len, NULL, 16);
+	return strncmp(id, JOB_ID_RESTARTS, len) != 0 ? 0 : strtoull(id + len, NULL, 16);
 }
 
 static bool mask_has(uint64_t mask, int signo)

@@ -277,7 +277,7 @@ def until_told():
 
 def fenced():
     """The daemon has to be stopped before its next ship, which is a matter of milliseconds. A process that is to move meanwhile waits
-    for that ship, and has to stay when it is lost."""
+    for that ship, and has to stay when one of its changes conflicts."""
     pid = daemon()
     for d, there in new_dirs():
         process = sleeper()
@@ -316,16 +316,15 @@ def fenced():
         os.pwrite(fd, b"S", 0)
         assert fails(errno.EIO, os.fsync, fd) and not fails(errno.EIO, os.fsync, fd)
         assert get(f"{there}/f") == b"Synced, theirs"
-        if get(f"{there}/closed") == b"synced":
-            assert fails(errno.EIO, get, f"{d}/closed"), "a reader is not told"
-            assert get(f"{d}/closed") == b"synced"
+        assert get(f"{there}/closed") == get(f"{d}/closed") == b"synced, unsent"
+        conflict, = (name for name in os.listdir(there) if name.startswith("f.conflict-node2-"))
+        assert get(f"{there}/{conflict}") == b"unsent"
         assert fails(errno.EIO, os.getxattr, d, "system.cfs.synced"), "cfs sync is not told"
         os.getxattr(d, "system.cfs.synced")
         for each in kept, nameless:
             assert os.pread(each, 99, 0) == b"synced"
             os.fsync(each)
-        text = log.read()
-        assert "were not written back and are lost" in text and f"inode {os.fstat(fd).st_ino} " in text, "the log does not say so"
+        assert conflict in log.read(), "the log does not say so"
         return
     sys.exit("the daemon was never stopped in time")
 

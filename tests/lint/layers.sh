@@ -93,7 +93,7 @@ shm: cluster wire common
 fs: cluster wire common
 	fs/stream
 	fs/ops
-	fs/snapshot fs/undo
+	fs/snapshot fs/undo fs/reapply
 	fs/objects
 	fs/inode
 	fs/quota

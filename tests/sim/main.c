@@ -30,7 +30,7 @@ enum { JOBS_MAX = 256 };
 
 /* In memory that all workers share. */
 struct totals {
-	_Atomic uint64_t seeds, virtual_us, calls, changes, local, lost, catch_ups, salvages, objects[NR_OBJECT_COUNTS];
+	_Atomic uint64_t seeds, virtual_us, calls, changes, local, lost, placed, in_conflict, catch_ups, salvages, objects[NR_OBJECT_COUNTS];
 };
 
 struct args {
@@ -144,6 +144,8 @@ static bool run_seed(const struct args *a, uint64_t seed)
 	a->totals->changes += result.changes.all;
 	a->totals->local += result.changes.local;
 	a->totals->lost += result.changes.lost;
+	a->totals->placed += result.changes.placed;
+	a->totals->in_conflict += result.changes.in_conflict;
 	a->totals->catch_ups += result.changes.catch_ups;
 	a->totals->salvages += result.changes.salvages;
 	for (size_t i = 0; i < NR_OBJECT_COUNTS; i++)
@@ -244,8 +246,9 @@ static void print_speed(const struct totals *t, struct timeval began)
 	fprintf(stderr, "%.0f virtual seconds per real second; a seed: %.1f virtual s, %.0f calls, %.1f ms of processor time\n",
 		virtual_s / (seconds(now) - seconds(began)), virtual_s / seeds, (double)t->calls / seeds, 1000 * cpu_s / seeds);
 	if (t->changes)
-		fprintf(stderr, "%" PRIu64 " changes; mounts made %" PRIu64 " of them by themselves, and lost %" PRIu64 " of those\n",
-			(uint64_t)t->changes, (uint64_t)t->local, (uint64_t)t->lost);
+		fprintf(stderr, "%" PRIu64 " changes; mounts made %" PRIu64 " of them by themselves, and %" PRIu64 " of those were cut off; "
+			"they stored %" PRIu64 " of these in place and %" PRIu64 " in conflict files\n",
+			(uint64_t)t->changes, (uint64_t)t->local, (uint64_t)t->lost, (uint64_t)t->placed, (uint64_t)t->in_conflict);
 	if (t->catch_ups)
 		fprintf(stderr, "%" PRIu64 " resyncs fetched only changes, %" PRIu64 " of them after a power loss\n", (uint64_t)t->catch_ups,
 			(uint64_t)t->salvages);

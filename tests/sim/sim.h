@@ -41,9 +41,10 @@ enum object_count {
 	NR_OBJECT_COUNTS
 };
 
-/* Of calls that changed something: all, those that a mount carried out by itself, and those of them that were lost. */
+/* Of calls that changed something: all, those that a mount carried out by itself, and those of them that were cut off. */
 struct sim_changes {
 	uint64_t all, local, lost;
+	uint64_t placed, in_conflict; /* of the last, those that their mounts stored afterwards */
 	uint64_t catch_ups, salvages; /* resyncs that fetched only changes; those of them after a power loss */
 	uint64_t objects[NR_OBJECT_COUNTS];
 };

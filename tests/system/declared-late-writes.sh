@@ -31,16 +31,20 @@ def append():
 def rename():
     with open(word.decode().strip(), 'wb') as f: f.write(word)
     os.rename(f.name, 'rename')
+def untouched():
+    with open('untouched', 'ab') as f: f.write(word)
 def repeat(change):
     while True:
         change()
         time.sleep(0.01)
 
 changes = (write, large, truncate, store, append, rename)
-for change in changes:
+for change in (*changes, untouched) if is_first else changes:
     change()
 page.flush()
-for change in changes if is_first else ():
+if not is_first:
+    with open('untouched', 'rb') as f, open('seen', 'wb') as seen: seen.write(f.read())
+for change in (*changes, untouched) if is_first else ():
     threading.Thread(target=repeat, args=(change,)).start()
 with open('first' if is_first else 'second', 'w') as mark:
     os.fsync(mark.fileno())
@@ -77,6 +81,7 @@ for ack in node copies; do
 				sh -c 'for file in write large truncate map append rename; do echo $file $(sort -u $file); done' | xargs)" \
 				"write new large new truncate new map new append new rename new"
 		done
+		on "$asked" cmp "/cluster/w/$name"/{untouched,seen} || fail "a file that the second run has only read has changed"
 		job remove "$name" >/dev/null
 	done
 done

@@ -81,7 +81,7 @@ try daemon_killed
 
 step "an owner that stands still is fenced"
 try fenced
-[[ $(lab log node1) == *"changes that it has not sent are lost"* ]] || fail "the server's log does not say so"
+[[ $(lab log node1) == *"changes that it has not sent are missing"* ]] || fail "the server's log does not say so"
 
 step "a node dies while a program works there"
 (on node3 "$lib/diary.py" work /cluster/dead "$out/diary" >"$out/calls" || true) 2>/dev/null &

@@ -85,9 +85,11 @@ lab heal node2
 step "those whose disk was booted elsewhere are ended"
 for disk in busy idle moving; do was_ended "$disk"; done
 
-step "those that have lost writes neither run on nor are saved"
+# Their user has lost the locks of the other disks.
+step "those whose writes are in conflict files neither run on nor are saved"
+is_kept() { [[ $(lab log node2 mount.log) == *"/$1.conflict-node2-"* ]]; } # DISK
 for disk in read read-idle; do
-	must_say "inode $(as_user node1 stat -c %i "$disk") has lost changes" lab log node2 mount.log
+	eventually 30 "the log names the conflict file of $disk" is_kept "$disk"
 done
 was_ended read
 eventually 30 "node2 is back" is_state node2 UP

@@ -16,6 +16,7 @@
 
 #include "cluster/config/times.h"
 #include "tests/sim/oracle/history.h"
+#include "tests/sim/oracle/repeats.h"
 
 static bool is_neighbour(const struct call *c, const struct call *change)
 {
@@ -139,12 +140,14 @@ static bool fits_name_by_name(const struct history *h, const struct call *c)
 
 static bool place_look(const struct history *h, struct call *c)
 {
-	c->place = c->earliest;
+	c->place = c->earliest = repeats_skip(h, c, c->earliest);
+	if (h->moments[c->place].made > c->answered)
+		return false;
 	if (is_excused(h, c) || fits(h, c->place, c) || fits_before_neighbours(h, c) || fits_unheeded(h, c))
 		return true;
 	if (c->is_resumed && !c->status && fits_name_by_name(h, c))
 		return true;
-	while (++c->place < h->nr_moments && h->moments[c->place].made < c->answered)
+	while ((c->place = repeats_skip(h, c, c->place + 1)) < h->nr_moments && h->moments[c->place].made < c->answered)
 		if (fits(h, c->place, c))
 			return true;
 	return false;

@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "tests/sim/oracle/call.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-static const char *const names[NAMES] = { "f0", "f1", "f2", "f3", "d0", "d1" };
+#include "tests/sim/oracle/history.h"
+
+static const char *names[NAMES_MAX] = { "f0", "f1", "f2", "f3", "d0", "d1" };
+static unsigned nr_names = NAMES;
 
 const char *name_text(unsigned name)
 {
@@ -18,6 +22,26 @@ int name_number(const char *text)
 		if (!strcmp(names[i], text))
 			return i;
 	return -1;
+}
+
+unsigned name_add(const char *text)
+{
+	for (unsigned i = 0; i < nr_names; i++)
+		if (!strcmp(names[i], text))
+			return i;
+	assert(nr_names < NAMES_MAX);
+	names[nr_names] = strdup(text);
+	return nr_names++;
+}
+
+unsigned name_count(void)
+{
+	return nr_names;
+}
+
+uint16_t call_stamp(const struct call *c)
+{
+	return c->repeats ? c->repeats->call->number : c->number;
 }
 
 /* The two bytes of NUMBER, over and over. */
@@ -52,6 +76,8 @@ static void print_details(FILE *f, const struct call *c)
 		fprintf(f, " cells %u+%u", c->first, c->count);
 	if (c->mode)
 		fprintf(f, " mode %o", c->mode);
+	if (c->repeats)
+		fprintf(f, ", for call %u", call_stamp(c));
 	if (c->status) {
 		fprintf(f, ": %s", strerror(-c->status));
 		return;
@@ -71,7 +97,7 @@ const char *call_text(const struct call *c)
 {
 	static const char *const kinds[] = { "lookup", "list", "stat",   "read",  "size",   "fsync", "syncfs", "create",   "open",
 					     "mkdir",  "link", "unlink", "rmdir", "rename", "write", "append", "truncate", "chmod" };
-	static char text[200];
+	static char text[300];
 	FILE *f = fmemopen(text, sizeof(text) - 1, "w");
 
 	if (!f)

@@ -14,6 +14,8 @@
 
 /* Names are numbers. Those below FILE_NAMES are given to files, the others to directories. */
 enum { FILE_NAMES = 4, NAMES = 6 };
+/* Conflict names get the numbers from NAMES on, as they come. No program uses them. */
+enum { NAMES_MAX = 160 };
 enum { CELL_BYTES = 256, PAGE_CELLS = 16, FILE_CELLS = 128 };
 enum { CELL_GARBAGE = UINT16_MAX }; /* nobody wrote such bytes */
 
@@ -57,6 +59,8 @@ struct call {
 	uint64_t called, answered; /* in its ticks; answered is UINT64_MAX as long as nobody knows the outcome */
 	uint64_t called_us, answered_us;
 	struct state *done;	   /* what a server made of it last */
+	struct local_change *repeats; /* NULL: a program has made this call; else a mount, for that change (repeats.h) */
+	bool is_in_place;	      /* as far as that mount says */
 	struct local_change *local; /* NULL: its mount has not carried it out by itself */
 	size_t earliest, place;	   /* among the moments: where it may have taken effect from, and where it did */
 };
@@ -76,6 +80,12 @@ const char *call_text(const struct call *c);
 const char *name_text(unsigned name);
 /* -1: the model does not know of such a name. */
 int name_number(const char *text);
+/* The same for any name, which gets a number if it has none. */
+unsigned name_add(const char *text);
+/* All numbers so far are below this one. */
+unsigned name_count(void);
+/* What a write fills its cells with. */
+uint16_t call_stamp(const struct call *c);
 void cells_fill(void *buf, unsigned count, uint16_t number);
 void cells_parse(const void *buf, unsigned count, uint16_t *ret_cells);
 

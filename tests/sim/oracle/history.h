@@ -53,6 +53,9 @@ struct local_change {
 	unsigned machine;     /* from 0 on */
 	uint64_t tenure, ship;
 	uint64_t tick;
+	uint64_t session;
+	bool has_journal, has_lost_lock;
+	uint64_t settled; /* the first tick afterwards at which its mount had no more changes to repeat; 0: none */
 
 	/* These are known when the moments are. */
 	size_t moment;
@@ -60,6 +63,8 @@ struct local_change {
 	size_t nr_touched;
 	const struct state *stored; /* the first of the line that has its ship */
 	const struct state *lost;   /* the one with which it was taken back */
+	size_t repeated;	    /* the moment at which its mount stored it after that; 0: none */
+	enum { FATE_LOST, FATE_PLACED, FATE_ELSEWHERE, FATE_MOOT } fate; /* ELSEWHERE: in a conflict file, or left out */
 };
 
 struct moment {

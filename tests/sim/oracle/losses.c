@@ -7,7 +7,8 @@
  * - Nothing is lost that a machine had changed before a syncfs of its own that succeeded.
  * - A machine whose change is lost hears of it: its next fsync of the inode fails, and its next syncfs. Without a loss or a bad disk none does.
  *
- * And what the end of a tenure may take, of which moments.c has seen that it is the end of what its mount did:
+ * And what the end of a tenure may take, of which moments.c has seen that it is the end of what its mount did, and repeats.c that the
+ * mount could not put it into its place afterwards:
  *
  * - Nothing that the mount had changed before an fsync of anything, or a syncfs, that succeeded.
  * - The machine's next fsync of the inode fails, and its next syncfs; so does its next write, unless a read has.
@@ -29,6 +30,8 @@ static size_t covered_by(const struct history *h, const struct call *c)
 	for (const struct local_change *l = h->locals; l < h->locals + h->nr_locals && l->tick < c->called; l++)
 		if (SIM_CLIENT(l->machine) == c->machine && l->stored && l->stored->made < c->answered)
 			place = MAX(place, l->stored->place);
+		else if (SIM_CLIENT(l->machine) == c->machine && l->repeated && h->moments[l->repeated].made < c->answered)
+			place = MAX(place, h->moments[l->repeated].stored);
 	return place;
 }
 
@@ -98,7 +101,7 @@ static bool has_taken(const struct state *r, const struct state *s)
 	if (!state_follows(r, s))
 		return true;
 	for (unsigned i = 0; i < kept->size; i++)
-		if (kept->cells[i] == s->call->number && left->cells[i] < kept->cells[i])
+		if (kept->cells[i] == call_stamp(s->call) && left->cells[i] < kept->cells[i])
 			return true;
 	return false;
 }
@@ -155,6 +158,8 @@ static void check_recovery(struct history *h, const struct state *r)
 
 		if (c && !c->status && (c->local || c->place == h->line[at]->moment) && has_taken(r, h->line[at]))
 			check_told(h, c, r->made);
+		else if (c && c->repeats && c->is_in_place && !c->repeats->call->status && has_taken(r, h->line[at]))
+			check_told(h, c->repeats->call, r->made);
 	}
 }
 
@@ -182,10 +187,10 @@ bool history_explains_eio(const struct history *h, const struct call *c)
 	bool uses_inode = c->kind == CALL_SIZE || c->kind == CALL_FSYNC || c->kind == CALL_TRUNCATE || call_writes(c);
 
 	for (const struct local_change *l = h->locals; l < h->locals + h->nr_locals; l++) {
-		if (!l->lost || SIM_CLIENT(l->machine) != c->machine || l->lost->made > c->answered)
+		if (!l->lost || l->fate == FATE_PLACED || SIM_CLIENT(l->machine) != c->machine || l->lost->made > c->answered)
 			continue;
 		if (c->kind == CALL_SYNCFS || (uses_inode && has_touched(l, c->ino)) ||
-		    (c->kind >= CALL_CREATE && c->called < heard_at(h, c->machine, l->lost->made)))
+		    (l->fate == FATE_LOST && c->kind >= CALL_CREATE && c->called < heard_at(h, c->machine, l->lost->made)))
 			return true;
 	}
 	return false;
@@ -228,7 +233,7 @@ void history_check_losses(struct history *h)
 			first_loss = h->line[at]->made;
 	}
 	for (const struct local_change *l = h->locals; l < h->locals + h->nr_locals; l++)
-		if (l->lost && !l->stored && l->call && !l->call->status)
+		if (l->lost && !l->stored && l->call && !l->call->status && (l->fate == FATE_LOST || l->fate == FATE_ELSEWHERE))
 			check_unshipped(h, l);
 	for (size_t i = 0; i < h->nr_answers && h->answers[i]->answered < first_loss && !h->disks_fail; i++)
 		if (h->answers[i]->status == -EIO && !history_explains_eio(h, h->answers[i]))

@@ -159,7 +159,7 @@ static uint64_t entry(const struct model *m, uint64_t dir, unsigned name)
 
 static bool has_entries(const struct model *m, uint64_t dir)
 {
-	for (unsigned name = 0; name < NAMES; name++)
+	for (unsigned name = 0; name < name_count(); name++)
 		if (entry(m, dir, name))
 			return true;
 	return false;
@@ -194,19 +194,22 @@ static unsigned blocks_written(const struct model_inode *in, const struct call *
 static bool exceeds_quota(const struct model *m, const struct call *c)
 {
 	const struct model_inode *file = call_writes(c) ? model_find(m, c->ino) : NULL;
-	struct model_usage used = { .inodes = makes_inode(c) };
+	struct model_usage used = { .inodes = makes_inode(c) }, added;
 	uint32_t uid = file ? file->uid : c->uid;
 
-	if (!uid)
+	/* A repetition was promised its quota before, and can leave its user above a limit. */
+	if (!uid || c->repeats)
 		return false;
 	if (file)
 		used.blocks = (unsigned)__builtin_popcount(blocks_written(file, c) & ~file->blocks);
+	added = used;
 	for (size_t i = 0; i < m->nr; i++)
 		if (m->inodes[i]->uid == uid && !m->inodes[i]->freed) {
 			used.blocks += (unsigned)__builtin_popcount(m->inodes[i]->blocks);
 			used.inodes++;
 		}
-	return used.blocks > model_limits[uid - QUOTA_FIRST_USER].blocks || used.inodes > model_limits[uid - QUOTA_FIRST_USER].inodes;
+	return (added.blocks && used.blocks > model_limits[uid - QUOTA_FIRST_USER].blocks) ||
+	       (added.inodes && used.inodes > model_limits[uid - QUOTA_FIRST_USER].inodes);
 }
 
 /* Is ERR a true reason to refuse C? Of several true ones POSIX lets any be given. */
@@ -260,6 +263,8 @@ static void make_inode(struct model *m, const struct call *c, uint64_t ino)
 	bool is_dir = c->kind == CALL_MKDIR;
 	struct model_inode *in = inode_copy(&(struct model_inode){ .ino = ino, .uid = c->uid, .mode = is_dir ? 0777 : 0666, .is_dir = is_dir });
 
+	if (c->repeats)
+		in->mode = c->mode;
 	insert(m, in);
 	add_name(m, c->ino, c->name, in);
 }
@@ -271,7 +276,7 @@ static void write_cells(struct model_inode *in, const struct call *c)
 	assert(end <= FILE_CELLS);
 	in->blocks |= blocks_written(in, c);
 	for (unsigned i = first; i < end; i++)
-		in->cells[i] = c->number;
+		in->cells[i] = call_stamp(c);
 	if (in->size < end)
 		in->size = end;
 }
@@ -342,7 +347,7 @@ bool model_fits(const struct model *m, const struct call *c)
 	case CALL_OPEN:
 		return in->entries[c->name] == c->ret_ino;
 	case CALL_LIST:
-		return !memcmp(in->entries, c->ret_entries, sizeof(in->entries));
+		return !memcmp(in->entries, c->ret_entries, sizeof(c->ret_entries));
 	case CALL_STAT:
 		return in->mode == c->mode && in->nlink == c->ret_nlink && in->size == c->count;
 	case CALL_READ:

@@ -23,7 +23,7 @@ struct model_inode {
 	unsigned mode, nlink;
 	bool is_dir;
 	bool freed; /* the server has let go of it: nobody is charged for it any more */
-	uint64_t parent, entries[NAMES];
+	uint64_t parent, entries[NAMES_MAX];
 	unsigned size;		    /* in cells */
 	unsigned blocks;	    /* a bit for each page that is no hole */
 	uint16_t cells[FILE_CELLS]; /* 0 beyond the size */

@@ -36,7 +36,7 @@ static size_t add_moment(struct drawing *d, struct moment m)
 static void check_number(struct history *h, const struct call *c, uint64_t made)
 {
 	for (const struct moment *m = h->moments; made && m < h->moments + h->nr_moments; m++)
-		if (m->made_ino == made && (m->call->local || c->local))
+		if (m->made_ino == made && (m->call->local || c->local) && !(c->repeats && c->repeats->call == m->call))
 			sim_fail(h->sim, "%s made inode %" PRIu64 ", and so did call %u", call_text(c), made, m->call->number);
 }
 

@@ -18,6 +18,7 @@
 #include "tests/sim/objects/objects.h"
 #include "tests/sim/oracle/decisions.h"
 #include "tests/sim/oracle/owners.h"
+#include "tests/sim/oracle/repeats.h"
 #include "tests/sim/oracle/snapshots.h"
 #include "tests/sim/oracle/survey.h"
 #include "tests/sim/os/run.h"
@@ -49,6 +50,7 @@ void oracle_start(struct sim *s, struct excuses excuses)
 	history->mounts_stray = excuses.mounts_stray;
 	losses = excuses.losses;
 	owners_start(history, call_of);
+	repeats_start(history);
 	snapshots_start(history);
 }
 
@@ -112,11 +114,12 @@ WRAPS(rpc_call);
 int __wrap_rpc_call(struct rpc_conn *conn, enum msg_type type, const void *req, uint32_t timeout_ms, rpc_done done, void *ctx)
 {
 	if (history && is_modelled(type)) {
-		const struct request *rq = (const void *)((const char *)ctx - offsetof(struct request, op));
+		const struct client_op *op = ctx;
+		const struct request *rq = op->core.is_reapply ? NULL : (const void *)((const char *)op - offsetof(struct request, op));
 		const struct wire_ophdr *h = req;
 
 		assert(nr_sent < HISTORY_MAX);
-		sent[nr_sent++] = (struct sent){ h->session, h->seq, h->slot, call_of(rq) };
+		sent[nr_sent++] = (struct sent){ h->session, h->seq, h->slot, rq ? call_of(rq) : repeats_call() };
 	}
 	return __real_rpc_call(conn, type, req, timeout_ms, done, ctx);
 }
@@ -402,6 +405,8 @@ void oracle_check(struct wire_logpos last)
 	history_draw_line(history, state_at(last));
 	if (!history->sim->failed)
 		history_draw_moments(history);
+	if (!history->sim->failed)
+		repeats_check(history);
 	if (!history->sim->failed)
 		history_check_answers(history);
 	if (!history->sim->failed)

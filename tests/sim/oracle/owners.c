@@ -4,14 +4,17 @@
 #include <assert.h>
 #include <inttypes.h>
 
+#include "cluster/client/confwatch.h"
 #include "common/bytes.h"
 #include "fuse/delegation/owned.h"
 #include "fuse/delegation/ships.h"
 #include "tests/sim/os/os.h"
 #include "tests/sim/os/wraps.h"
+#include "wire/level.h"
 
 static struct history *history;
 static struct call *(*call_of)(const struct request *rq);
+static unsigned first_level; /* of the cluster, as the first mount has found it */
 static uint64_t sessions[SIM_MACHINES_MAX];
 static const struct request *running; /* what a mount has run last on what it owns */
 
@@ -29,14 +32,15 @@ static unsigned own_machine(void)
 }
 
 WRAPS(ships_opened);
-void __wrap_ships_opened(struct fstree *t, const struct msg_session_open_rep *rep)
+void __wrap_ships_opened(struct fstree *t, const struct msg_session_open_rep *rep, bool servers_have_lost)
 {
 	if (history && t->fs == SIM_FS) {
 		assert(history->nr_openings < HISTORY_MAX);
 		history->openings[history->nr_openings++] = (struct opening){ os_self->proc, ++history->ticks };
 		sessions[own_machine()] = t->kept->session;
+		first_level = first_level ?: confwatch_config(t->m->watch)->level ?: LEVEL_FIRST;
 	}
-	__real_ships_opened(t, rep);
+	__real_ships_opened(t, rep, servers_have_lost);
 }
 
 WRAPS(owned_run);
@@ -74,6 +78,32 @@ static void note_call(struct local_change *l, const struct kept_answer *answer)
 		world_log(os_self->w, os_self->proc, "%s is carried out here, for ship %" PRIu64, call_text(l->call), l->ship);
 }
 
+/* A tenure that began below the level has none. */
+static bool has_journal(const struct fstree *t, const struct txn *txn)
+{
+	struct batch_item it = { 0 };
+
+	for (size_t at = 0; batch_next(txn->meta.buf, txn->meta.len, &at, &it) > 0;)
+		if (*(const char *)it.key == META_JOURNAL)
+			return true;
+	if (first_level >= FILEOP_LEVEL_REAPPLY)
+		sim_fail(history->sim, "a change of ship %" PRIu64 " has no journal entry", t->kept->last_ship);
+	return false;
+}
+
+WRAPS(ships_note_lost_lock);
+void __wrap_ships_note_lost_lock(struct fstree *t, uint32_t uid, uint64_t ino)
+{
+	for (size_t i = 0; history && i < history->nr_locals; i++)
+		history->locals[i].has_lost_lock |= history->locals[i].machine == own_machine() && !history->locals[i].settled;
+	__real_ships_note_lost_lock(t, uid, ino);
+}
+
+bool owners_is_alive(const struct local_change *l)
+{
+	return sessions[l->machine] == l->session;
+}
+
 WRAPS(ships_load);
 uint64_t __wrap_ships_load(struct fstree *t, const struct txn *txn, const struct kept_answer *answer)
 {
@@ -88,7 +118,9 @@ uint64_t __wrap_ships_load(struct fstree *t, const struct txn *txn, const struct
 				    .machine = own_machine(),
 				    .tenure = t->kept->tenure,
 				    .ship = t->kept->last_ship,
-				    .tick = ++history->ticks };
+				    .tick = ++history->ticks,
+				    .session = t->kept->session,
+				    .has_journal = has_journal(t, txn) };
 	if (answer)
 		note_call(l, answer);
 	return ship;

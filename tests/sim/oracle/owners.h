@@ -16,5 +16,7 @@ void owners_start(struct history *h, struct call *(*call_of)(const struct reques
 struct state *owners_note_key(struct state *s, const struct batch_item *it);
 /* Does a mount have changes that S lacks, under a tenure that is alive there? */
 bool owners_have_more(const struct state *s);
+/* Does the mount that has made L still exist? */
+bool owners_is_alive(const struct local_change *l);
 
 #endif

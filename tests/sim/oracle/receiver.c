@@ -119,7 +119,7 @@ static const char *compare(const struct comparison *c, uint64_t ino, const struc
 		return "an inode has another mode, owner or count of links";
 	if (!in->is_dir)
 		return has_cells(c, in, found->ino) ? NULL : "a file has other contents";
-	for (unsigned name = 0; name < NAMES && !wrong; name++) {
+	for (unsigned name = 0; name < name_count() && !wrong; name++) {
 		struct wire_attr child;
 
 		if (fs_call_lookup(c->calls, SNAPSHOT_LIVE, found->ino, name_text(name), &child) <

@@ -15,7 +15,7 @@
 
 static bool has_entries_of(const struct fs_view *view, const struct model_inode *dir)
 {
-	for (unsigned name = 0; name < NAMES; name++) {
+	for (unsigned name = 0; name < name_count(); name++) {
 		struct dentry de = { 0 };
 		int r = dentry_load(view, dir->ino, name_text(name), &de);
 

@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Broken rules of owning (fs/ops/own.h), at the server. */
+#include <errno.h>
+
 #include "cfsd/clients/tenure_io.h"
 #include "cfsd/volume/volume.h"
+#include "fs/reapply/guard.h"
 #include "fs/quota/promise.h"
+#include "fuse/delegation/reapply.h"
 #include "tests/sim/os/breaks.h"
 #include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"
@@ -94,4 +98,18 @@ int __wrap_promise_put(struct batch *b, uint64_t session, enum quota_type type, 
 	static const struct promise any = { QUOTA_UNLIMITED, QUOTA_UNLIMITED };
 
 	return __real_promise_put(b, session, type, id, p->blocks && p->inodes && breaks_on(PROMISE_EXCEEDED) ? &any : p);
+}
+
+WRAPS(reapply_is_possible);
+bool __wrap_reapply_is_possible(struct cargo *c)
+{
+	return !breaks_on(CUT_OFF_DROPPED) && __real_reapply_is_possible(c);
+}
+
+WRAPS(reapply_check_inodes);
+int __wrap_reapply_check_inodes(const struct fs_view *view, uint64_t session, const struct wire_reapply_guard *g)
+{
+	const int r = __real_reapply_check_inodes(view, session, g);
+
+	return r == -ENOTUNIQ && breaks_on(GUARD_IGNORED) ? 0 : r;
 }

@@ -48,7 +48,7 @@ static int finds_orphan(void *ctx, uint64_t ino)
 	struct search *s = ctx;
 
 	/* A daemon that is killed in the middle of an open or a close errs towards open (fuse/restart/kept.h). */
-	for (unsigned i = 0; s->run->scenario.crashes && i < s->run->scenario.nr_machines; i++) {
+	for (unsigned i = 0; (s->run->scenario.crashes || s->run->has_doomed_mount) && i < s->run->scenario.nr_machines; i++) {
 		const struct vnode *in = vnode_at(s->run->machines[i], ino);
 
 		if (in && in->nr_opens)

@@ -8,7 +8,9 @@
 #include <string.h>
 
 #include "common/bytes.h"
+#include "fuse/delegation/reapply.h"
 #include "tests/sim/os/run.h"
+#include "tests/sim/os/wraps.h"
 
 enum { FIRST_MS = 1500, OFTEN = 4 };
 
@@ -110,6 +112,22 @@ static void doom_mount(struct run *r)
 	struct machine *m = some_machine(r);
 
 	m->daemon.doom = (struct doom){ (unsigned)between(r, 1, 30), end_mount, m };
+}
+
+/* Chance would hardly hit the few milliseconds in which a mount repeats the changes that a fence has cut off. */
+WRAPS(reapply_new);
+struct reapply *__wrap_reapply_new(struct fstree *t, void (*ended)(struct fstree *t))
+{
+	struct machine *m = (struct machine *)((char *)t->m - offsetof(struct machine, mount));
+	struct run *r = m->run;
+	const uint64_t fate = r->over ? UINT64_MAX : between(r, 0, 3);
+
+	r->has_doomed_mount |= fate == 0;
+	if (fate == 0)
+		m->daemon.doom = (struct doom){ (unsigned)between(r, 1, 60), end_mount, m };
+	else if (fate == 1)
+		links_tear_later(r->links, m->daemon.proc, (unsigned)between(r, 1, 20));
+	return __real_reapply_new(t, ended);
 }
 
 /* ---- clocks and connections ---- */

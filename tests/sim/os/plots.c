@@ -398,6 +398,27 @@ static int visit_looker(struct run *r)
 	return EVICTION_MS - between(r, 0, 300);
 }
 
+static int let_looker_own(struct run *r)
+{
+	r->looker_is_alone = true;
+	return hurry(r, between(r, 60, 120));
+}
+
+static int cut_owner_off(struct run *r)
+{
+	for (uint32_t p = 1; p <= SIM_NODES; p++)
+		cut_both(r, r->looker->daemon.proc, p);
+	return hurry(r, between(r, 10, 90));
+}
+
+/* They wait for the fence, and then change little or much. */
+static int come_to_looker(struct run *r)
+{
+	r->looker_is_alone = false;
+	visit_looker(r);
+	return EVICTION_MS - 400 + between(r, 0, 600);
+}
+
 static int leave_looker(struct run *r)
 {
 	r->all_visit = false;
@@ -425,6 +446,7 @@ static const step_fn plots[][STEPS_MAX + 1] = {
 	[PLOT_HEIR] = { look_around, change_again, kill_looker, go_on },
 	[PLOT_ECHO] = { look_around, hold_answers, heal, change_again, go_on },
 	[PLOT_EVICTION] = { work, strand_looker, visit_looker, leave_looker, go_on, work, go_on },
+	[PLOT_FENCE] = { let_looker_own, cut_owner_off, come_to_looker, work, leave_looker, go_on, work },
 	[PLOT_TEARS] = { work, tear, go_on },
 	[PLOT_RELAPSE] = { work, shun_standby, doubt_sessions, heal },
 };

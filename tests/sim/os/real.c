@@ -94,7 +94,7 @@ static void add_spread_fs(struct config *c)
 /* Servers that die or hand over, connections that tear and disks that are slow cost no tenure; nor does a daemon that is started again. */
 static bool mounts_stray(const struct scenario *sc)
 {
-	if (sc->plot == PLOT_EXILE || sc->plot == PLOT_COMA || sc->plot == PLOT_LONG_COMA || sc->plot == PLOT_EVICTION)
+	if (sc->plot == PLOT_EXILE || sc->plot == PLOT_COMA || sc->plot == PLOT_LONG_COMA || sc->plot == PLOT_EVICTION || sc->plot == PLOT_FENCE)
 		return true;
 	/* A mount has less time while its node is down. */
 	if (sc->crashes && (sc->kills || sc->stops || sc->ambush))

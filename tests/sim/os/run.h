@@ -91,6 +91,7 @@ enum plot {
 	PLOT_HEIR,	/* its daemon is killed while the kernel holds much, and another follows at once */
 	PLOT_ECHO,	/* others see the looker's changes long before it has the answers */
 	PLOT_EVICTION,	/* the looker is cut off in the middle of its changes, and the others need what it owns */
+	PLOT_FENCE,	/* the same while it only makes changes that need no server, so that many are cut off */
 	PLOT_BROWNOUT,	/* two nodes lose power, and the third is away with a whole copy */
 	PLOT_CUT_AND_POWER, /* one node is cut off, and then the two others lose power */
 	PLOT_BLACKOUT,	/* all lose power at once */
@@ -163,9 +164,11 @@ struct run {
 	uint64_t looks_until; /* they do so without a hurry, too */
 	bool all_look; /* and so do those of the other machines */
 	bool looker_changes; /* even then: it removes names */
+	bool looker_is_alone; /* only its owners work, at home, and they neither read nor sync */
 	bool all_visit; /* owners work in the directory of the looker */
 	uint64_t looker_writes_from; /* not 0: its owners rest until then, and only write afterwards, for which they need no server */
 	bool placed; /* all copies are wanted where they were at first */
+	bool has_doomed_mount; /* whatever the scenario says */
 	bool has_lost; /* A tenure was voided, or a copy that lost writes is served: programs no longer know what is stored. */
 	bool has_doubted_snapshots; /* A repair of the metadata has met some, and so reports a loss. */
 	bool has_hidden_restore[REPLICAS_MAX]; /* by replica_index(): it went back, and no note could show it */

@@ -112,7 +112,8 @@ static const struct kind {
 	{ "coma", 1, { .plot = PLOT_COMA }, NULL },
 	{ "heir", 1, { .plot = PLOT_HEIR }, NULL },
 	{ "echo", 1, { .plot = PLOT_ECHO }, NULL },
-	{ "eviction", 2, { .plot = PLOT_EVICTION }, NULL },
+	{ "eviction", 1, { .plot = PLOT_EVICTION }, NULL },
+	{ "fence", 1, { .plot = PLOT_FENCE }, NULL },
 	{ "brownout", 2, { .plot = PLOT_BROWNOUT }, NULL },
 	{ "cut-and-power", 0, { .plot = PLOT_CUT_AND_POWER, .power = true }, NULL },
 	{ "blackout", 4, { .plot = PLOT_BLACKOUT, .power = true }, NULL },
@@ -228,7 +229,10 @@ struct scenario scenario_choose(struct world *w, uint64_t seed, const char *want
 	/* Only these works have backing files. */
 	if (sc.rots && sc.work != WORK_FILES && sc.work != WORK_OWNERS)
 		sc.work = WORK_CONTENTS;
+	if (sc.plot == PLOT_FENCE && sc.work != WORK_TENANTS)
+		sc.work = WORK_OWNERS;
 	sc.is_upgraded = !sc.upgrades && !sc.places && world_chance(w, 600000);
+	sc.is_upgraded |= sc.plot == PLOT_FENCE;
 	sc.snapshots |= must.snapshots || (may_snapshot && (sc.is_upgraded || sc.upgrades || sc.places));
 	sc.objects |= must.objects || (may_spread && has_contents(sc.work));
 	/* A lying disk cannot tell which filesystem is being copied. */

@@ -367,6 +367,8 @@ static unsigned weight(const struct user *u, const struct action *a)
 		return 0;
 	if (u->p->run->looker_changes && u->p->run->looker == u->p->m)
 		return a->fn == do_unlink;
+	if (u->p->run->looker_is_alone && (a->fn == do_list || a->fn == do_read || a->fn == do_fsync || a->fn == do_fsync_dir || a->fn == do_syncfs))
+		return 0;
 	if (u->p->run->scenario.slow_drops && work == WORK_CONTENTS && a->fn == do_truncate)
 		return 5 * a->of_contents;
 	if (u->p->run->scenario.late_sizes && work == WORK_CONTENTS && (a->fn == do_truncate || a->fn == do_chmod))
@@ -425,7 +427,7 @@ static unsigned pick_home(struct user *u)
 
 	if (p->run->all_visit)
 		return p->run->looker->number;
-	return world_chance(p->w, VISIT_PPM) ? pick(u, HOMES) : p->m->number;
+	return !p->run->looker_is_alone && world_chance(p->w, VISIT_PPM) ? pick(u, HOMES) : p->m->number;
 }
 
 /* Has it gone, by a loss or by somebody in the root? */
@@ -462,7 +464,7 @@ static void work_at_home(struct user *u, int homes[HOMES])
 {
 	enter_home(u, homes, pick_home(u));
 	/* What moves between the root and a home has to be given back first. */
-	if (world_chance(u->p->w, OUTING_PPM)) {
+	if (!u->p->run->looker_is_alone && world_chance(u->p->w, OUTING_PPM)) {
 		leave_dir(u);
 		u->dir = SYS_ROOT;
 	}
@@ -480,7 +482,9 @@ void use_homes(struct program *p)
 	int homes[HOMES] = { SYS_ROOT, SYS_ROOT };
 
 	while (!p->run->over) {
-		if (!p->run->looker_writes_from || p->run->looker != p->m)
+		if (p->run->looker_is_alone && p->run->looker != p->m && !p->run->over)
+			task_sleep(5 * MS);
+		else if (!p->run->looker_writes_from || p->run->looker != p->m)
 			work_at_home(&u, homes);
 		else if (p->w->now > p->run->looker_writes_from && u.fd >= 0 && (u.flags == O_RDWR || u.flags == O_WRONLY))
 			do_write(&u);

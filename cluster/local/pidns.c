@@ -43,7 +43,7 @@ int pidns_open(uint32_t thread, struct pidns *ret_ns)
 
 uint64_t pidns_outermost(uint32_t thread)
 {
-	struct pidns at, parent;
+	struct pidns at = { .fd = -1 }, parent = at;
 	uint64_t ino = 0;
 
 	if (pidns_open(thread, &at) < 0)

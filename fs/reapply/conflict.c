@@ -17,7 +17,7 @@ int conflict_load(const struct fs_view *view, const struct batch_item *it,
 		  struct wire_conflict *ret_c)
 {
 	struct wire_reader rd = { it->val, (const uint8_t *)it->val + it->vlen };
-	struct dentry de;
+	struct dentry de = { 0 };
 	const int r = wire_get_conflict(&rd, ret_c) ?:
 			      dentry_load(view, ret_c->dir, ret_c->entry, &de);
 

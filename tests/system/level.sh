@@ -3,7 +3,7 @@
 #
 # The cluster level, against the programs of an earlier release: cfs status names a mismatch,
 # cfs upgrade names each old node, mount and job, and after the raise the old programs are refused
-# with a reason. That needs a release whose highest level is below this version's, which 9da5e179 is not.
+# with a reason.
 . "$(dirname "$0")/../lib/functions.sh"
 . "$CFS_SRCDIR/tests/lib/releases.sh"
 requires_lab

@@ -6,7 +6,7 @@
 #include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"
 
-enum { PATIENCE_MS = 5000 /* STOP_MS of cfsd/main.c */, CUT_MS = 2000, SLOW_MS = 40, HURRY_MS = 80, FIRST_COPIES_MS = 200 };
+enum { PATIENCE_MS = 5000 /* STOP_MS of cfsd/main.c */, CUT_MS = 2000, SLOW_MS = 40, HURRY_MS = 80 };
 
 /* ---- who is to be struck when another node is to serve ---- */
 
@@ -148,6 +148,28 @@ static void strike_disks(void *arg)
 	world_after(w, 0, world_between(w, 1000 * MS, 4000 * MS), strike_disks, r, NULL);
 }
 
+static void mend_disk(void *disk)
+{
+	struct disk *d = disk;
+
+	d->fails = 0;
+	d->fails_for_us = d->failing_until = 0;
+}
+
+/* While a further filesystem is being made. */
+static void fail_first_copies(struct run *r)
+{
+	for (unsigned i = 0; i < SIM_NODES; i++) {
+		struct disk *d = r->nodes[i]->disk;
+
+		d->fails = (unsigned)world_between(d->w, 0, DISK_READ | DISK_WRITE | DISK_SYNC);
+		d->fails_after = (unsigned)world_between(d->w, 0, 12);
+		d->fails_in = "/fs/2";
+		d->fails_for_us = world_between(d->w, 0, 1200 * MS);
+		world_after(d->w, 0, 1400 * MS, mend_disk, d, NULL);
+	}
+}
+
 /* ---- whoever takes part when the filesystem moves, at each of its steps ---- */
 
 /* WHO hears no node any more but FRIEND; nor do they hear it, if BOTH. */
@@ -236,11 +258,7 @@ static void ambush(void *arg)
 	struct world *w = &r->sim.world;
 	uint64_t ms = r->scenario.ambush == AMBUSH_SLOW ? SLOW_MS : CUT_MS;
 
-	/*
-	 * The first server of each filesystem is named, too. That is no move, and another filesystem may not be made yet: if its
-	 * only disk then fails, cfsd cannot tell the empty copy from a lost one, and does not serve it (settle_damage()).
-	 */
-	if (r->over || (r->scenario.work == WORK_SPREAD && w->now < FIRST_COPIES_MS * MS))
+	if (r->over)
 		return;
 	world_log(w, source->p.proc, "struck while another one is to serve: %u", r->scenario.ambush);
 	/* Nothing is committed by who is deaf: what is under way would keep it from handing over. */
@@ -296,4 +314,6 @@ void faults_start(struct run *r)
 		world_after(w, 0, 1500 * MS, strike_mounts, r, NULL);
 	if (r->scenario.disks)
 		world_after(w, 0, 1500 * MS, strike_disks, r, NULL);
+	if (r->scenario.disks && r->scenario.work == WORK_SPREAD)
+		fail_first_copies(r);
 }

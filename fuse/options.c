@@ -328,7 +328,7 @@ int options_parse(struct options *o, int argc, char **argv, char *error, unsigne
 
 bool options_update_atime(const struct options *o)
 {
-	return o->flags & (MS_RELATIME | MS_STRICTATIME) && !(o->flags & (MS_NOATIME | MS_RDONLY));
+	return !(o->flags & (MS_NOATIME | MS_RDONLY));
 }
 
 const char *options_source_path(const char *source)

@@ -21,6 +21,7 @@
 #include "common/process/heap.h"
 #include "common/process/spawn.h"
 #include "common/log.h"
+#include "fuse/atime_flags.h"
 #include "fuse/device.h"
 #include "fuse/kernel/affinity.h"
 #include "fuse/kernel/attach.h"
@@ -55,6 +56,7 @@ struct daemon {
 	struct procfs *procfs;
 	struct subtree proc;
 	struct affinity *affinity;
+	struct atime_flags *atime_flags;
 	const struct held *held;
 	const char *program;
 	pid_t holder;
@@ -296,6 +298,7 @@ static void tear_down(struct daemon *d)
 	procfs_free(d->procfs);
 	heap_release(&d->heap);
 	affinity_free(d->affinity);
+	atime_flags_free(d->atime_flags);
 	for (size_t i = 0; i < ARRAY_LEN(held_signal_numbers); i++)
 		uv_close((uv_handle_t *)&d->signals[i], NULL);
 	uv_run(&d->loop, UV_RUN_DEFAULT);
@@ -355,6 +358,8 @@ int serve(struct mount_conf *conf, const struct held *held, unsigned pid_bits, c
 		name_report_start(&d->mount);
 	if (r == 0)
 		r = affinity_new(&d->loop, &d->affinity);
+	if (r == 0)
+		r = atime_flags_new(&d->mount, &d->atime_flags);
 	if (r < 0)
 		return r; /* the process ends with it */
 	channel_watch(d->mount.channel, affinity_request, d->affinity);

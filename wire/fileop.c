@@ -48,3 +48,16 @@ int fileop_next_name_change(struct wire_blob *names, struct name_change *ret_cha
 	*ret_change = c;
 	return 1;
 }
+
+int fileop_next_access(struct wire_blob *accesses, struct wire_access *ret_access)
+{
+	struct wire_reader rd;
+
+	if (!accesses->len)
+		return 0;
+	rd = (struct wire_reader){ accesses->p, (const uint8_t *)accesses->p + accesses->len };
+	if (wire_get_access(&rd, ret_access) < 0)
+		return -EBADMSG;
+	*accesses = (struct wire_blob){ rd.p, (uint32_t)(rd.end - rd.p) };
+	return 1;
+}

@@ -5,6 +5,7 @@
 
 #include <stdint.h>
 
+struct wire_access;
 struct wire_attr;
 struct wire_blob;
 struct wire_writer;
@@ -19,6 +20,11 @@ struct wire_writer;
 
 /* The first level at which a mount repeats the changes that a fence has cut off. */
 #define FILEOP_LEVEL_REAPPLY 11u
+/* The first level at which a removed file stays while a kernel refers to it, and a ship may give back any number of inodes. */
+#define FILEOP_LEVEL_REFERRED 11
+/* The first level with touch_atimes. */
+#define FILEOP_LEVEL_ATIMES 11
+#define ACCESS_UNKNOWN UINT64_MAX
 
 /* attr.flags. Below FILEOP_LEVEL_POSIX only the first is ever set. */
 enum {
@@ -162,6 +168,9 @@ struct name_change {
 void fileop_put_name_change(struct wire_writer *w, const struct name_change *c);
 /* As fileop_next_entry(). */
 int fileop_next_name_change(struct wire_blob *names, struct name_change *ret_change);
+
+/* The same for packed `access`. */
+int fileop_next_access(struct wire_blob *accesses, struct wire_access *ret_access);
 
 /* No single change writes more bytes of a file. */
 #define CHANGE_BYTES_MAX (4 << 20)

@@ -279,6 +279,7 @@ static int attach(struct volume *v, struct rpc_conn *conn, const struct msg_sess
 	free(opens);
 	if (s < 0)
 		return s;
+	session_kernel(v->serving->sessions, m->session)->known_below = store_view(v->store)->counters.next_ino;
 	reply_refuse_restated(v, m->session);
 	move_io_session_came(v, m->session);
 	s = replay_keep_created(v, m->session);

@@ -14,6 +14,7 @@
 #include "cfsd/volume/commit.h"
 #include "cfsd/volume/errand.h"
 #include "cfsd/clients/fence.h"
+#include "cfsd/clients/orphan_io.h"
 #include "cfsd/volume/handover.h"
 #include "cfsd/volume/reply.h"
 #include "cluster/config/times.h"
@@ -348,6 +349,8 @@ static int adopt(struct volume *v, const struct msg_ship_req *m)
 			session_hold(s->sessions, m->h.session, h.ino);
 		if (h.flags & HANDOVER_LINGERS)
 			session_linger(s->sessions, h.ino, volume_patience_ms(v));
+		if (h.flags & HANDOVER_GIVEN)
+			orphan_io_note(s, h.ino);
 		token_adopt(s->tokens, m->h.session, h.ino, h.tokens, now);
 	}
 	return r;

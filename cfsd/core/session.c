@@ -48,6 +48,7 @@ struct session {
 	struct deadline absent, next_part, unnoted, away; /* its places in the heaps of these names */
 	struct slot slots[SESSION_SLOTS];
 	struct hold *holds;
+	struct session_kernel kernel;
 	UT_hash_handle hh;
 };
 
@@ -218,6 +219,7 @@ static int add(struct sessions *s, uint64_t id, struct session **ret_ses)
 	if (!ses)
 		return -ENOMEM;
 	ses->id = id;
+	ses->kernel.known_below = UINT64_MAX;
 	HASH_ADD(hh, s->all, id, sizeof(ses->id), ses);
 	*ret_ses = ses;
 	return 0;
@@ -335,6 +337,7 @@ int session_attach(struct sessions *s, uint64_t id, const void *conn, const uint
 	no_longer_awaited(s, ses);
 	unindex(s, ses);
 	ses->expired = false;
+	ses->kernel.round = 0;
 	ses->conn = conn;
 	if (conn)
 		multimap_add(&s->by_conn, &ses->link, (uintptr_t)conn, id);
@@ -437,6 +440,20 @@ void sessions_each(const struct sessions *s, void (*fn)(void *ctx, uint64_t id),
 	for (const struct session *ses = s->all; ses; ses = ses->hh.next)
 		if (ses->conn)
 			fn(ctx, ses->id);
+}
+
+void sessions_each_kernel(const struct sessions *s, void (*fn)(void *ctx, uint64_t id, bool is_attached, struct session_kernel *k), void *ctx)
+{
+	for (struct session *ses = s->all; ses; ses = ses->hh.next)
+		if (!ses->expired)
+			fn(ctx, ses->id, ses->conn, &ses->kernel);
+}
+
+struct session_kernel *session_kernel(const struct sessions *s, uint64_t id)
+{
+	struct session *ses = find(s, id);
+
+	return ses ? &ses->kernel : NULL;
 }
 
 void sessions_each_holder(const struct sessions *s, uint64_t ino, void (*fn)(void *ctx, uint64_t id), void *ctx)

@@ -34,6 +34,12 @@ struct session_conf {
 	uint32_t linger_ms; /* 1000: longer than a path is walked, even on a busy machine */
 };
 
+/* What cfsd/core/orphans.h needs to know of a session's kernel. */
+struct session_kernel {
+	uint64_t known_below; /* It cannot have heard of inodes from this number on. */
+	uint64_t round, asked_ms; /* of the question that its mount has not answered; round 0: none */
+};
+
 enum session_slot_state {
 	SESSION_NEW,	 /* execute it */
 	SESSION_BUSY,	 /* being executed */
@@ -79,7 +85,11 @@ uint64_t session_note_awaited(struct sessions *s, uint64_t now_ms, unsigned *ret
 
 /* Every attached session, in no order. FN may not change any. */
 void sessions_each(const struct sessions *s, void (*fn)(void *ctx, uint64_t id), void *ctx);
-/* The same for those that hold INO open. */
+/* Every session that has not expired. */
+void sessions_each_kernel(const struct sessions *s, void (*fn)(void *ctx, uint64_t id, bool is_attached, struct session_kernel *k), void *ctx);
+/* NULL: there is no such session. */
+struct session_kernel *session_kernel(const struct sessions *s, uint64_t id);
+/* Every attached session that holds INO open. */
 void sessions_each_holder(const struct sessions *s, uint64_t ino, void (*fn)(void *ctx, uint64_t id), void *ctx);
 /* Does an attached session other than ID hold INO open? */
 bool session_others_hold(const struct sessions *s, uint64_t id, uint64_t ino);

@@ -710,6 +710,16 @@ bool token_each_listed(const struct tokens *t, uint64_t session, uint64_t dir, v
 	return true;
 }
 
+void token_each_with_attr(const struct tokens *t, uint64_t ino, void (*fn)(void *ctx, uint64_t session), void *ctx)
+{
+	MULTIMAP_EACH(&t->grants, ino, const struct grant, g)
+		if (is_of_another(g, 0) && g->tokens & TOKEN_ATTR)
+			fn(ctx, session_of(g));
+	MULTIMAP_EACH(&t->listed, ino, const struct listed, e)
+		if (is_of_another(e->listing->g, 0))
+			fn(ctx, session_of(e->listing->g));
+}
+
 uint32_t token_still(const struct tokens *t, const struct token_stamp *stamp)
 {
 	const struct grant *g = grant_find(t, stamp->ino, stamp->session);

@@ -84,6 +84,8 @@ bool token_is_alone(const struct tokens *t, uint64_t session, uint64_t ino);
 uint32_t token_grant_listing(struct tokens *t, const struct token_stamp *stamp, struct wire_blob entries, uint64_t now_ms);
 /* Calls FN for each inode that SESSION's TOKEN_LISTING of DIR stands for. False: they are more than TOKEN_EACH_MAX, and it is not called. */
 bool token_each_listed(const struct tokens *t, uint64_t session, uint64_t dir, void (*fn)(void *ctx, uint64_t session, uint64_t ino));
+/* Calls FN for each session that may cache the attributes of INO, maybe more than once. */
+void token_each_with_attr(const struct tokens *t, uint64_t ino, void (*fn)(void *ctx, uint64_t session), void *ctx);
 /* Is the grant still the one that was made? A held reply must not bring a token that was revoked meanwhile. */
 uint32_t token_still(const struct tokens *t, const struct token_stamp *stamp);
 

@@ -59,7 +59,8 @@ static int about_to_go(void *ctx, uint64_t ino)
 
 	if (inode_load(store_view(l->v->store), ino, &in) < 0 || !is_charged_to(&in, l->id))
 		return 0;
-	return l->lately || session_only_lingers(l->v->serving->sessions, ino);
+	return l->lately || session_only_lingers(l->v->serving->sessions, ino) ||
+	       orphans_outlook(l->v->serving->orphans, ino) == ORPHAN_LEAVING;
 }
 
 struct absent_look {
@@ -74,8 +75,9 @@ static int kept_for_absent(void *ctx, uint64_t ino)
 	struct volume *v = l->r->v;
 	struct inode in;
 
-	if (!session_only_absent_hold(v->serving->sessions, ino) ||
-	    inode_load(store_view(v->store), ino, &in) < 0 || (l->id && !is_charged_to(&in, l->id)))
+	if (!session_only_absent_hold(v->serving->sessions, ino) && orphans_outlook(v->serving->orphans, ino) != ORPHAN_AWAITS_MOUNT)
+		return 0;
+	if (inode_load(store_view(v->store), ino, &in) < 0 || (l->id && !is_charged_to(&in, l->id)))
 		return 0;
 	l->r->orphan = ino;
 	return 1;
@@ -85,7 +87,7 @@ bool quota_io_awaits_absent(struct request *r, const struct quota_id *id)
 {
 	struct absent_look l = { r, id };
 
-	if (!sessions_any_absent(r->v->serving->sessions))
+	if (!sessions_any_absent(r->v->serving->sessions) && !orphans_await_mount(r->v->serving->orphans))
 		return false;
 	/* Orphans pile up while a mount is absent, so a retry does not scan them all again. */
 	if (!(r->orphan && kept_for_absent(&l, r->orphan)) &&
@@ -94,6 +96,13 @@ bool quota_io_awaits_absent(struct request *r, const struct quota_id *id)
 	/* The short wait for the data to be freed begins when this one ends. */
 	r->no_room_ms = 0;
 	return true;
+}
+
+bool quota_io_awaits_removed(struct request *r)
+{
+	if (!r->first_look_ms)
+		r->first_look_ms = volume_patience_ms(r->v);
+	return orphans_are_leaving(r->v->serving->orphans, r->first_look_ms) && request_is_patient(r);
 }
 
 static bool node_is_down(void *ctx, const void *conn)

@@ -13,6 +13,8 @@ bool quota_io_is_coming(struct volume *v, const struct quota_id *id, uint64_t si
  * because a mount is absent? Then R belongs in WAIT_USAGE until the mount is back or has expired.
  */
 bool quota_io_awaits_absent(struct request *r, const struct quota_id *id);
+/* R tells or limits the usage. Are files that were removed before it came about to be freed? */
+bool quota_io_awaits_removed(struct request *r);
 /* A request is about to be refused by ID's limit. */
 void quota_io_refused(struct volume *v, const struct quota_id *id);
 /* A worker runs R's operation, and R is answered then. 0 or -errno: neither happens. */

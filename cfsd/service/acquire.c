@@ -23,6 +23,7 @@
 #include "cfsd/replica/heal.h"
 #include "cfsd/replica/repair.h"
 #include "cfsd/clients/lock_io.h"
+#include "cfsd/clients/orphan_io.h"
 #include "cfsd/quota/quota_io.h"
 #include "cfsd/service/reading_io.h"
 #include "cfsd/clients/replay.h"
@@ -178,6 +179,7 @@ static bool is_wanted(void *ctx, uint64_t ino)
 	if (r->needs.of_data_volume)
 		return false;
 	s->unnamed_ms = now;
+	orphan_io_note(s, ino);
 	if (r->needs.shared || recent_others(s->told, ino, r->session, since))
 		session_linger(s->sessions, ino, volume_patience_ms(r->v));
 	return commit_is_open(r->v, ino);
@@ -237,6 +239,8 @@ static bool acquire_room(struct request *r, struct op_env *env)
 	/* The writer has other data volumes, so no replica has to make way. */
 	if (s == -ENOSPC && r->needs.of_data_volume)
 		return refused(r, s);
+	if (s == -ENOSPC && orphans_are_leaving(v->serving->orphans, UINT64_MAX) && request_is_patient(r))
+		return waits(r, WAIT_ROOM);
 	if (s == -ENOSPC && snapshot_makes_room(v, env->room.taken))
 		return waits(r, WAIT_ROOM);
 	way = s == -ENOSPC ? room_io_make_way(v, env->room.taken) : 0;
@@ -286,6 +290,8 @@ bool acquire(struct request *r)
 		return waits(r, WAIT_SNAPSHOT);
 	if (r->needs.whole && tenure_io_recall_all(r, false))
 		return waits(r, WAIT_OWNERS);
+	if (r->needs.whole && quota_io_awaits_removed(r))
+		return waits(r, WAIT_ROOM);
 	env = commit_env(r->v);
 	/* A mount ships before it asks about what it owns. But it would not know of a change that was made here. */
 	r->v->serving->reader = op_is_change(r->kind->type) ? 0 : r->session;

@@ -33,6 +33,7 @@
 #include "cfsd/clients/lock_io.h"
 #include "cfsd/volume/loss.h"
 #include "cfsd/clients/move_io.h"
+#include "cfsd/clients/orphan_io.h"
 #include "cfsd/replica/meta_check.h"
 #include "cfsd/replica/recover.h"
 #include "cfsd/volume/reply.h"
@@ -220,7 +221,7 @@ static bool next_request(struct volume *v)
 
 static bool next_job(struct volume *v)
 {
-	return next_event(v) || snapshot_recover_step(v) || serve_reap(v) || next_answer(v) || next_request(v) ||
+	return next_event(v) || snapshot_recover_step(v) || orphan_io_step(v) || next_answer(v) || next_request(v) ||
 	       spreading_step(v) || snapshot_step(v) || sync_step(v) || ledger_io_step(v) || (v->serving && lock_io_step(v)) || heal_step(v) || repair_step(v) || scrub_step(v);
 }
 

@@ -23,8 +23,8 @@ static bool server_needs_tick(const struct volume *v)
 
 	return !v->serves || repl_config(v->repl)->want || s->expect_ms || scrub_is_running(v) ||
 	       sessions_need_tick(s->sessions) || tokens_need_tick(s->tokens) ||
-	       locks_need_tick(s->locks, volume_patience_ms(v)) || tenures_count(&s->tenures) ||
-	       s->peers || s->ask_at_ms || s->ledger.accounts ||
+	       orphans_need_tick(s->orphans) || locks_need_tick(s->locks, volume_patience_ms(v)) ||
+	       tenures_count(&s->tenures) || s->peers || s->ask_at_ms || s->ledger.accounts ||
 	       counting_is_active(&s->walker.counting) || snapshot_needs_tick(v) ||
 	       spreading_is_busy(v);
 }

@@ -2,7 +2,6 @@
 #include "cfsd/service/serve.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,6 +12,7 @@
 #include "cfsd/quota/ledger_io.h"
 #include "cfsd/clients/lock_io.h"
 #include "cfsd/clients/move_io.h"
+#include "cfsd/clients/orphan_io.h"
 #include "cfsd/quota/peers.h"
 #include "cfsd/quota/quota_io.h"
 #include "cfsd/service/reading_io.h"
@@ -23,72 +23,12 @@
 #include "cfsd/service/walk_io.h"
 #include "cfsd/snapshot/table_io.h"
 #include "cluster/config/times.h"
-#include "common/array.h"
 #include "common/log.h"
 #include "common/nsec.h"
 #include "fs/kv/store_keys.h"
 
 /* 240 MB when grants and listings are as many as they get in ordinary use, and 370 MB at most (token.h). */
 enum { GRANTS_MAX = 1 << 21 };
-
-/* ---- what nobody holds any more ---- */
-
-static void let_go(void *ctx, uint64_t ino)
-{
-	struct serving *s = ctx;
-
-	/* Without memory, all leftovers are looked through instead. */
-	if (ARRAY_ADD(s->reap, s->nr_reap, ino))
-		s->orphans_due = true;
-}
-
-static int note_orphan(void *ctx, uint64_t ino)
-{
-	let_go(ctx, ino);
-	return 0;
-}
-
-/* The last server may have let it linger for another mount that is on the way to it. */
-static int note_inherited_orphan(void *ctx, uint64_t ino)
-{
-	struct volume *v = ctx;
-	struct serving *s = v->serving;
-
-	if (sessions_count(s->sessions) > 1 && !session_is_open(s->sessions, ino)) {
-		s->unnamed_ms = volume_now_ms(v);
-		session_linger(s->sessions, ino, volume_patience_ms(v));
-	}
-	return note_orphan(s, ino);
-}
-
-bool serve_reap(struct volume *v)
-{
-	struct serving *s = v->serving;
-	struct op_env env;
-	uint64_t ino;
-	int r;
-
-	if (!v->serves || (!s->nr_reap && !s->orphans_due) || !sessions_settled(s->sessions))
-		return false;
-	/* Leftovers go before the next request runs, which a quota might refuse because of them. */
-	if (s->orphans_due) {
-		s->orphans_due = false;
-		if (s->saw_orphans)
-			op_orphans(store_view(v->store), note_orphan, s);
-		else
-			op_orphans(store_view(v->store), note_inherited_orphan, v);
-		s->saw_orphans = true;
-	}
-	if (!s->nr_reap)
-		return false;
-	ino = s->reap[--s->nr_reap];
-	env = commit_env(v);
-	r = session_is_open(s->sessions, ino) ? 0 : commit_txn(v, op_reap(&env, ino, &v->txn));
-	/* An owner frees its orphans by itself. */
-	if (r < 0 && r != -ENOENT && r != -EREMCHG && !s->met)
-		log_error("fs", "%s: inode %" PRIu64 " cannot be freed: %s", v->name, ino, strerror(-r));
-	return true;
-}
 
 /* ---- the clock ---- */
 
@@ -103,6 +43,7 @@ void serve_tick(struct volume *v)
 	s->patience_ms += waited_ms;
 	s->ticked_ms = now;
 	session_io_tick(v);
+	orphans_tick(s->orphans, s->patience_ms);
 	reading_io_tick(v);
 	token_tick(s->tokens, now);
 	tenure_io_tick(v, waited_ms);
@@ -130,6 +71,7 @@ void serve_forget(struct volume *v)
 	caps_release(&s->caps);
 	counting_release(&s->walker.counting);
 	ledger_release(&s->ledger);
+	orphans_free(s->orphans);
 	sessions_free(s->sessions);
 	token_io_free(v, s->tokens);
 	tenures_release(&s->tenures);
@@ -150,8 +92,10 @@ static int make_cores(struct volume *v)
 	struct session_conf sc = { .expire_ms = v->svc->conf.expire_ms, .linger_ms = TIME_WALK_MS };
 	struct token_conf tc = { .revoke_ms = TIME_REVOKE_MS, .fresh_ms = TIME_SILENCE_MS, .max_grants = GRANTS_MAX };
 	struct lock_conf lc = { .recall_ms = TIME_REVOKE_MS, .keep_ms = 5000, .quiet = 16, .is_node_down = lock_io_is_node_down, .ctx = v };
-	int r = sessions_new(&sc, let_go, v->serving, &v->serving->sessions);
+	int r = sessions_new(&sc, orphan_io_note, v->serving, &v->serving->sessions);
 
+	if (!r)
+		r = orphan_io_start(v);
 	if (!r)
 		r = tokens_new(&tc, &token_io_events, v, &v->serving->tokens);
 	if (!r)

@@ -10,8 +10,6 @@ int serve_start(struct volume *v, uint64_t epoch, bool fresh);
 /* Refuses all that was admitted. v->serving stays, for the lease may come back. */
 void serve_stop(struct volume *v);
 void serve_forget(struct volume *v);
-/* Frees one inode that nobody holds open any more. False: there is none. */
-bool serve_reap(struct volume *v);
 void serve_tick(struct volume *v);
 
 #endif

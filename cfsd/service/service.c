@@ -17,6 +17,7 @@
 #include "cfsd/disks/fence.h"
 #include "cfsd/service/disk_io.h"
 #include "cfsd/service/drive.h"
+#include "cfsd/clients/atime_io.h"
 #include "cfsd/clients/fence.h"
 #include "cfsd/replica/follow.h"
 #include "cfsd/replica/followers.h"
@@ -54,6 +55,7 @@ static const struct message_kind kinds[] = {
 	{ .type = MSG_lock, .needs = NEEDS_SESSION },
 	{ .type = MSG_lock_cancel, .needs = NEEDS_SESSION, .run = lock_io_cancel },
 	{ .type = MSG_lock_moved, .needs = NEEDS_SESSION, .run = lock_io_moved },
+	{ .type = MSG_touch_atimes, .needs = NEEDS_SESSION, .run = atime_io_touch },
 	{ .type = MSG_take, .needs = NEEDS_SESSION, .run = tenure_io_take },
 	{ .type = MSG_ship, .needs = NEEDS_SESSION, .run = tenure_io_ship },
 	{ .type = MSG_fs_unowned, .needs = NEEDS_SERVER, .run = tenure_io_unowned },

@@ -51,6 +51,7 @@ struct op_env commit_env(struct volume *v)
 		.served_ms = volume_clock_ms(v),
 		.is_open = commit_is_open,
 		.is_open_ctx = v,
+		.keeps_removed = v->svc->config->level >= FILEOP_LEVEL_REFERRED && !repl_config(v->repl)->is_data,
 		.caps = v->svc->config->cluster_quota ? &s->caps : NULL,
 		.has_pools = v->svc->config->cluster_quota && v->fs == JUNCTION_ROOT_FS,
 		.counting = counting_is_active(&s->walker.counting) ? &s->walker.counting : NULL,

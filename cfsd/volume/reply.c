@@ -58,10 +58,20 @@ static bool reads_committed_file(const struct request *r)
 	return r->needs.local && r->needs.bytes.ino && read_wait_lsn(&s->read_wait, r->needs.bytes.ino) <= s->committed;
 }
 
+/* The reply may tell of any inode that exists by now. */
+static void note_known(const struct request *r)
+{
+	struct session_kernel *k = r->session && r->v->serves ? session_kernel(r->v->serving->sessions, r->session) : NULL;
+
+	if (k)
+		k->known_below = store_view(r->v->store)->counters.next_ino;
+}
+
 void reply_when_committed(struct request *r, int status)
 {
 	struct volume *v = r->v;
 
+	note_known(r);
 	/* What this copy cannot tell is no error of the application's while another copy is good: it is asked again there. */
 	if (status < 0)
 		loss_hand_over(v);

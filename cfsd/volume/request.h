@@ -37,6 +37,7 @@ struct request {
 	uint64_t until_ms;   /* of WAIT_MOVE and WAIT_READER */
 	uint64_t no_room_ms; /* when there was no room or quota for it first */
 	uint64_t missing_ms; /* when it first needed bytes that this copy has lost */
+	uint64_t first_look_ms; /* quota_io_awaits_removed() */
 	uint64_t orphan;     /* the removed file for which it has last waited in WAIT_USAGE */
 	uint64_t ticket;     /* This was the last ask for a cap when it lacked one first. */
 	struct save_progress saved;

@@ -12,6 +12,7 @@
 #include "cfsd/core/lock.h"
 #include "cfsd/core/meter.h"
 #include "cfsd/core/move.h"
+#include "cfsd/core/orphans.h"
 #include "cfsd/disk/key_journal.h"
 #include "cfsd/store/reading.h"
 #include "cfsd/core/read_wait.h"
@@ -67,6 +68,7 @@ struct serving {
 	uint64_t committed;	     /* lsn */
 	struct read_wait read_wait;
 	struct sessions *sessions;
+	struct orphans *orphans;
 	struct tokens *tokens;
 	struct locks *locks;
 	struct tenures tenures;

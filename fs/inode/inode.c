@@ -243,9 +243,14 @@ static bool is_far_ahead(uint64_t time_ns, uint64_t of_ns)
 	return (int64_t)time_ns > (int64_t)of_ns && time_ns - of_ns > INODE_CLOCK_SKEW_NS;
 }
 
+uint64_t inode_time_after(uint64_t ctime, uint64_t now_ns)
+{
+	return now_ns > ctime || is_far_ahead(ctime, now_ns) ? now_ns : ctime + 1;
+}
+
 uint64_t inode_next_time(const struct inode *in, uint64_t now_ns)
 {
-	return now_ns > in->ctime || is_far_ahead(in->ctime, now_ns) ? now_ns : in->ctime + 1;
+	return inode_time_after(in->ctime, now_ns);
 }
 
 void inode_touch(struct inode *in, uint64_t now_ns)
@@ -270,6 +275,23 @@ bool inode_atime_is_due(const struct wire_attr *attr, uint64_t now_ns)
 	if (atime <= (int64_t)attr->ctime && is_far_ahead(attr->ctime, now_ns))
 		return is_far_ahead(attr->atime, now_ns) || is_far_ahead(now_ns, attr->atime);
 	return atime <= (int64_t)attr->ctime || (atime <= mtime && mtime <= now) || atime <= now - day_ns;
+}
+
+/* Another atime is that of another reader, or a program has set it. The ctime shows whether that can have been after this read. */
+bool inode_access_counts(const struct wire_attr *attr, uint64_t was, uint64_t at)
+{
+	return attr->atime == was || (attr->ctime < at && inode_atime_is_due(attr, at));
+}
+
+bool inode_take_access(struct inode *in, uint64_t was, uint64_t at)
+{
+	struct wire_attr attr;
+
+	inode_to_attr(in, &attr);
+	if (!inode_access_counts(&attr, was, at))
+		return false;
+	in->atime = at;
+	return true;
 }
 
 void inode_kill_priv(struct inode *in, bool member)

@@ -110,6 +110,12 @@ void inode_touch(struct inode *in, uint64_t now_ns);
 void inode_touch_content(struct inode *in, uint64_t now_ns);
 /* relatime: should a read at NOW_NS set the atime? */
 bool inode_atime_is_due(const struct wire_attr *attr, uint64_t now_ns);
+/* Does an earlier read still set it? WAS, AT: as in the type `access` of wire/types.def. */
+bool inode_access_counts(const struct wire_attr *attr, uint64_t was, uint64_t at);
+/* Sets the atime if that is so. */
+bool inode_take_access(struct inode *in, uint64_t was, uint64_t at);
+/* inode_next_time() for an inode with this ctime. */
+uint64_t inode_time_after(uint64_t ctime, uint64_t now_ns);
 /* What write(2), truncate(2) and chown(2) do to the set-id bits of a file. MEMBER: of its group, or as good as that. */
 void inode_kill_priv(struct inode *in, bool member);
 

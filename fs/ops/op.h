@@ -25,6 +25,7 @@ struct op_env {
 	uint64_t served_ms;	/* the filesystem's own clock, fs/quota/quota.h */
 	op_is_open is_open;
 	void *is_open_ctx;
+	bool keeps_removed; /* op_keeps_removed() */
 	struct undo_header *undo; /* op_execute() sets it while an undo log records the change. */
 	struct room room;
 	struct quota_id refused; /* by -EDQUOT */
@@ -49,8 +50,15 @@ size_t op_conflicts(struct op_env *env, enum msg_type type, const void *req, str
 int op_execute(struct op_env *env, enum msg_type type, const void *req, void *rep, struct txn *txn);
 /* The same without quota and room, which are the caller's to see to: the charges are left in TXN, also after an error. */
 int op_run(struct op_env *env, enum msg_type type, const void *req, void *rep, struct txn *txn);
-/* What op_reap() does, in the same way. */
+/* Frees an inode that has no name, in the same way. -ENOENT: INO is no such inode. */
 int op_free_orphan(struct op_env *env, uint64_t ino, struct txn *txn);
+/* The same, unless an undo log keeps it. */
+int op_free_unclaimed(struct op_env *env, uint64_t ino, struct txn *txn);
+/*
+ * Does IN become an orphan with its last name, even if nobody has it open? A kernel may refer to it, and cannot do without its
+ * contents. Of other inodes it has all that there is.
+ */
+bool op_keeps_removed(const struct op_env *env, const struct inode *in);
 /* The last holder let an unlinked inode go: frees it. Also run for leftovers after recovery. */
 int op_reap(struct op_env *env, uint64_t ino, struct txn *txn);
 /* Unlinked inodes still kept (O| keys): calls fn for each, until it returns something else than 0: that is the result, too. */

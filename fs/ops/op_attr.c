@@ -137,10 +137,14 @@ int op_touch_atime(struct op_env *env, const struct msg_touch_atime_req *req, st
 	if (r < 0)
 		return r;
 	inode_to_attr(&in, &rep->attr);
-	if (!inode_atime_is_due(&rep->attr, env->now_ns))
+	if (!req->at && !inode_atime_is_due(&rep->attr, env->now_ns))
 		return 0;
 	/* The ctime may be from a clock that is a little ahead, and the next read must not be due again. */
-	rep->attr.atime = in.atime = inode_next_time(&in, env->now_ns);
+	if (!req->at)
+		in.atime = inode_next_time(&in, env->now_ns);
+	else if (!inode_take_access(&in, req->was, req->at))
+		return 0;
+	rep->attr.atime = in.atime;
 	inode_save(txn, &in);
 	return 0;
 }

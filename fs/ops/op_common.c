@@ -130,11 +130,16 @@ int op_free_inode(struct op_env *env, struct inode *in, struct txn *txn)
 	return !r && S_ISREG(in->mode) ? content_free(env, in, txn) : r;
 }
 
+bool op_keeps_removed(const struct op_env *env, const struct inode *in)
+{
+	return env->keeps_removed && (S_ISREG(in->mode) || S_ISLNK(in->mode));
+}
+
 int op_drop_link(struct op_env *env, struct inode *in, struct txn *txn)
 {
 	inode_touch(in, env->now_ns);
 	in->nlink = inode_is_dir(in) ? 0 : in->nlink - 1;
-	if (!in->nlink && !(env->is_open && env->is_open(env->is_open_ctx, in->ino)) && !env->undo)
+	if (!in->nlink && !(env->is_open && env->is_open(env->is_open_ctx, in->ino)) && !env->undo && !op_keeps_removed(env, in))
 		return op_free_inode(env, in, txn);
 	if (!in->nlink)
 		batch_put_key(&txn->meta, KEY_ORPHAN(in->ino), NULL, 0);

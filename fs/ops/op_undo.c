@@ -11,7 +11,7 @@
 /* One request drops at most so much, because the server's loop waits for it. */
 enum { DROP_RECORDS = 128, DROP_BYTES = 2 << 20 };
 
-/* An orphan that is still open is freed at its last close, as usual. */
+/* An orphan that may still be in use is freed later, as usual. */
 static int drop_claim(struct op_env *env, const struct undo_header *log, uint64_t ino,
 		      struct txn *txn)
 {
@@ -23,7 +23,7 @@ static int drop_claim(struct op_env *env, const struct undo_header *log, uint64_
 		return r;
 	batch_del_key(&txn->meta, KEY_CLAIM(ino));
 	r = view_get(env->view, KEY_ORPHAN(ino), &orphan);
-	if (!r && !env->is_open(env->is_open_ctx, ino))
+	if (!r && !env->is_open(env->is_open_ctx, ino) && !env->keeps_removed)
 		r = op_free_orphan(env, ino, txn);
 	return r == -ENOENT ? 0 : r;
 }

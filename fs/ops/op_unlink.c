@@ -61,14 +61,19 @@ int op_free_orphan(struct op_env *env, uint64_t ino, struct txn *txn)
 	return op_free_inode(env, &in, txn);
 }
 
-int op_reap(struct op_env *env, uint64_t ino, struct txn *txn)
+/* An undo log frees the orphans that it has kept. */
+int op_free_unclaimed(struct op_env *env, uint64_t ino, struct txn *txn)
 {
 	struct undo_claim claim;
 	int r = undo_claim_load(env->view, ino, &claim);
 
-	/* An undo log frees the orphans that it has kept. */
-	if (!r)
-		r = claim.log ? -ENOENT : op_free_orphan(env, ino, txn);
+	return r < 0 ? r : claim.log ? -ENOENT : op_free_orphan(env, ino, txn);
+}
+
+int op_reap(struct op_env *env, uint64_t ino, struct txn *txn)
+{
+	int r = op_free_unclaimed(env, ino, txn);
+
 	if (!r)
 		r = quota_settle(env->view, env->served_ms, txn, true, NULL);
 	if (r < 0)

@@ -8,21 +8,24 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/array.h"
 #include "fs/inode/dentry.h"
 #include "fs/objects/object.h"
 #include "fs/ops/op_impl.h"
 #include "fs/ops/own.h"
 #include "fs/kv/store_keys.h"
 
-/* An operation names no more, and a mount closes its ship when it gives those of one back. */
-enum { GIVEN_MAX = OP_INODES_MAX + 2 * OP_NAMES_MAX };
+struct given {
+	uint64_t ino; /* first */
+	bool is_unmarked;
+};
 
 struct unloading {
 	struct op_env *env;
 	const struct msg_ship_req *req;
 	struct txn *txn;
 	struct fs_counters counters;
-	uint64_t given[GIVEN_MAX]; /* inodes that are to lose their mark, and have not yet */
+	struct given *given; /* inodes that are to lose their mark, by number */
 	size_t nr_given;
 	struct wire_writer inodes; /* The numbers of those that the ship has, as in their keys and in that order. */
 };
@@ -54,32 +57,38 @@ uint64_t own_cut_bytes(const struct txn *txn)
 	return blocks > 0 ? (uint64_t)blocks * QUOTA_BLOCK : 0;
 }
 
+static int by_given(const void *a_, const void *b_)
+{
+	const struct given *a = a_, *b = b_;
+
+	return a->ino < b->ino ? -1 : a->ino > b->ino;
+}
+
 static int find_given(struct unloading *u)
 {
 	struct wire_blob left = u->req->handovers;
 	struct wire_handover h;
 	int r;
 
-	while ((r = own_next_handover(&left, &h)) > 0) {
-		if (!(h.flags & HANDOVER_GIVEN))
-			continue;
-		if (u->nr_given == GIVEN_MAX)
+	while ((r = own_next_handover(&left, &h)) > 0)
+		if (h.flags & HANDOVER_GIVEN && ARRAY_ADD(u->given, u->nr_given, (struct given){ .ino = h.ino }))
+			return -ENOMEM;
+	if (u->nr_given)
+		qsort(u->given, u->nr_given, sizeof(*u->given), by_given);
+	for (size_t i = 1; i < u->nr_given; i++)
+		if (u->given[i - 1].ino == u->given[i].ino)
 			return -EBADMSG;
-		u->given[u->nr_given++] = h.ino;
-	}
 	return r;
 }
 
-/* Takes it off the list, too. */
+/* Notes that the caller removes the mark. */
 static bool is_given(struct unloading *u, uint64_t ino)
 {
-	for (size_t i = 0; i < u->nr_given; i++) {
-		if (u->given[i] == ino) {
-			u->given[i] = u->given[--u->nr_given];
-			return true;
-		}
-	}
-	return false;
+	struct given *g = u->nr_given ? bsearch(&(struct given){ .ino = ino }, u->given, u->nr_given, sizeof(*g), by_given) : NULL;
+
+	if (g)
+		g->is_unmarked = true;
+	return g;
 }
 
 static int unload_inode(struct unloading *u, uint64_t ino, const struct batch_item *it)
@@ -182,8 +191,11 @@ static int unmark_given(struct unloading *u)
 	struct inode in;
 
 	for (size_t i = 0; i < u->nr_given; i++) {
-		int r = inode_load(u->env->view, u->given[i], &in);
+		int r;
 
+		if (u->given[i].is_unmarked)
+			continue;
+		r = inode_load(u->env->view, u->given[i].ino, &in);
 		if (r < 0 || in.owner != u->req->tenure)
 			return r < 0 ? r : -ESTALE;
 		in.owner = 0;
@@ -241,6 +253,7 @@ int own_ship(struct op_env *env, const struct msg_ship_req *req, struct txn *txn
 	if (!r)
 		r = unload_parts(&u);
 	wire_writer_release(&u.inodes);
+	free(u.given);
 	if (r < 0)
 		return r;
 	if (u.counters.nr_inodes != env->view->counters.nr_inodes)

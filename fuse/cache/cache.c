@@ -452,6 +452,20 @@ bool cache_get_attr(struct cache *c, uint64_t ino, struct wire_attr *ret_attr)
 	return true;
 }
 
+/* A reply that is under way may have the old atime with the same count of changes. */
+void cache_put_atime(struct cache *c, uint64_t ino, uint64_t atime)
+{
+	struct cnode *n = find_or_add(c, ino);
+	struct listed *e = table_find(&c->listed_by_ino, ino);
+
+	if (e)
+		e->attr.atime = atime;
+	if (!n)
+		return;
+	n->attr.atime = atime;
+	n->lost[LOST_ATTR] = ++c->stamp;
+}
+
 void cache_drop_attr(struct cache *c, uint64_t ino)
 {
 	struct cnode *n = find_or_add(c, ino);

@@ -57,6 +57,8 @@ bool cache_has_seen_xattrs(const struct cache *c);
 /* That directory, if they are held only so; else 0. */
 uint64_t cache_listed_in(struct cache *c, uint64_t ino);
 bool cache_get_attr(struct cache *c, uint64_t ino, struct wire_attr *ret_attr);
+/* The server tells of a new atime, and takes no token for it. */
+void cache_put_atime(struct cache *c, uint64_t ino, uint64_t atime);
 /* An own change altered them in a way the reply does not tell. */
 void cache_drop_attr(struct cache *c, uint64_t ino);
 

@@ -39,7 +39,7 @@ struct entry {
 struct sleeper {
 	struct table_link link;
 	struct sleeper *prev, *next;
-	uint64_t kernel_size, kernel_change, notified_ms, unsynced;
+	uint64_t kernel_size, kernel_change, notified_ms, unsynced, named_in;
 	uint64_t nr_lookups : 63, uncounted : 1;
 };
 
@@ -141,6 +141,7 @@ static void put_to_sleep(struct vnodes *t, struct entry *e)
 			       .kernel_change = in->kernel_change,
 			       .notified_ms = in->notified_ms,
 			       .unsynced = in->unsynced,
+			       .named_in = in->named_in,
 			       .nr_lookups = in->nr_lookups & INT64_MAX,
 			       .uncounted = in->uncounted };
 	table_add(&t->sleepers, &s->link, in->ino);
@@ -205,6 +206,7 @@ static struct vnode *wake(struct vnodes *t, struct sleeper *sleeper)
 	in->kernel_change = s.kernel_change;
 	in->notified_ms = s.notified_ms;
 	in->unsynced = s.unsynced;
+	in->named_in = s.named_in;
 	return in;
 }
 
@@ -374,6 +376,13 @@ void vnode_forget(struct vnodes *t, uint64_t ino, uint64_t n)
 		return;
 	in->nr_lookups -= n < in->nr_lookups ? n : in->nr_lookups;
 	vnode_settle(t, in);
+}
+
+bool vnodes_are_sure_of(struct vnodes *t, uint64_t ino)
+{
+	const struct vnode *in = vnode_find(t, ino);
+
+	return in ? !in->uncounted : ino > t->dropped.ino;
 }
 
 void vnode_notified(struct vnodes *t, uint64_t ino, uint64_t now_ms)

@@ -94,6 +94,8 @@ struct vnode {
 		bool executable;
 		uint8_t flags; /* ATTR_* */
 	} told; /* more of those attributes */
+	uint64_t named_in; /* the kernel's number of the directory in which it last got a name of the inode; 0: not known */
+	bool was_pruned; /* referred.c */
 	bool had_xattrs; /* as far as the mount knew while the inode had a name */
 	struct rights rights; /* by which the kernel checks callers */
 	uint32_t maker;	      /* the thread that has created it; 0: not known */
@@ -118,7 +120,6 @@ struct vnode {
 		bool is_exact;	   /* The reply also lowers the size. */
 		bool is_news;	   /* The kernel may have another size until then. */
 	} late; /* late_size.h */
-	uint64_t atime_pause_until_ms; /* atime.c */
 	uint64_t notified_ms;	/* when a loan of them was ended last; 0: never */
 	struct vnode_record {
 		bool goes_on;	 /* a write(2) appends in parts, and may send more */
@@ -131,6 +132,11 @@ struct vnode {
 	struct vnode_end {
 		uint64_t moves_until_ms; /* Other mounts have changed the size lately. */
 		uint64_t lowest;	 /* size that the kernel has had meanwhile */
+		uint64_t known;		 /* the size that the mount has heard of last */
+		uint64_t race_from[2];	 /* the lowest size before a move, in the period from race_ms on and in the one before */
+		uint64_t race_ms;
+		uint64_t race_fh;	 /* Files up to this number were open at the last move. */
+		uint64_t cut_from;	 /* the size before that move, if it was a truncation; else 0 */
 		uint64_t plain_until_ms; /* So long `plain_thread` is taken to write one piece a call. */
 		uint32_t plain_thread;
 		bool has_flagged_appends; /* RWF_APPEND has been seen. */
@@ -198,6 +204,8 @@ void vnode_note_dir(struct vnodes *t, const struct wire_attr *attr);
 bool vnode_removed_dir(struct vnodes *t, uint64_t ino, struct wire_attr *ret_attr);
 /* The kernel gave N references back. */
 void vnode_forget(struct vnodes *t, uint64_t ino, uint64_t n);
+/* Does the table have every reference to INO that this daemon has given to the kernel? */
+bool vnodes_are_sure_of(struct vnodes *t, uint64_t ino);
 /* The kernel is told that its attributes of INO have ended. */
 void vnode_notified(struct vnodes *t, uint64_t ino, uint64_t now_ms);
 /* May the kernel have had the inode before the reference that it is just getting? */
@@ -219,6 +227,8 @@ static inline void vnode_reaches(struct vnode *in, uint64_t end)
 {
 	if (in->kernel_size < end)
 		in->kernel_size = end;
+	if (in->end.known < end)
+		in->end.known = end;
 }
 /* Somebody else was given its locks; or that is over. */
 void vnode_locks_lost(struct vnode *in, bool lost);

@@ -334,6 +334,11 @@ static void on_attr_changed(void *ctx, uint64_t ino, uint64_t change)
 	arm(ld);
 }
 
+void lend_end_attr(struct fstree *t, uint64_t ino)
+{
+	on_attr_changed(t->lender, ino, UINT64_MAX);
+}
+
 static size_t changed_names(const struct request *rq, struct loan_id ret[OP_NAMES_MAX])
 {
 	const struct op_needs needs = op_needs(rq->op.type, &rq->msg);

@@ -22,6 +22,8 @@ double lend_name(struct request *rq, const struct wire_attr *attr);
 bool lend_needs_renewal(struct fstree *t);
 /* May the listing RQ give the kernel INO as rq->name, as a look-up from memory would? */
 bool lend_may_list(struct request *rq, uint64_t ino, struct wire_attr *ret_attr);
+/* The kernel shall ask for the attributes of INO before it uses them again. */
+void lend_end_attr(struct fstree *t, uint64_t ino);
 /* A change is about to be sent (0 or -ENOMEM), and has ended. */
 int lend_change_begins(struct request *rq);
 void lend_change_ends(struct request *rq, int status, const void *rep);

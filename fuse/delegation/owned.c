@@ -560,14 +560,16 @@ int owned_apply(struct owned *o, const struct txn *txn, uint64_t ship)
 
 	for (size_t at = 0; batch_next(txn->meta.buf, txn->meta.len, &at, &it) > 0;) {
 		uint64_t ino = meta_key_inode(it.key, it.klen);
+		bool is_new;
 
 		if (!ino)
 			continue;
-		if (!owned_find(o, ino))
-			o->view.counters.next_ino++;
+		is_new = !owned_find(o, ino);
+		o->view.counters.next_ino += is_new;
 		in = find_or_add(o, ino, true);
 		if (!in || set_key(o, in, &it) < 0)
 			return -ENOMEM;
+		in->is_made |= is_new;
 		in->ship = ship;
 		in->nr_changes += is_name(it.key);
 		if (*(const char *)it.key == META_INODE && !it.val)

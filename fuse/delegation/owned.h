@@ -19,6 +19,7 @@ struct owned_inode {
 	struct owned_inode *prev, *next;
 	uint64_t ino;
 	uint32_t granted;   /* tokens that the mount has given its cache, and the server does not know of */
+	bool is_made;	    /* This tenure has made it, so no other mount knows it. */
 	bool held;	    /* it is open here, and the server does not know that either */
 	uint64_t linger_ms; /* it has no name, and stays until then for who is on the way to it */
 	uint64_t ship;	    /* The number of the ship that has its last change. */

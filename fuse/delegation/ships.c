@@ -368,6 +368,17 @@ void ships_send_if_full(struct fstree *t)
 		ships_send(t);
 }
 
+void ships_send_soon(struct fstree *t)
+{
+	struct ships *s = t->ships;
+
+	if (uv_is_active((uv_handle_t *)&s->timer))
+		return;
+	s->nr_gathers = s->nr_loaded = 0;
+	s->bulk_bytes = 0;
+	uv_timer_start(&s->timer, on_timer, GATHER_MS, GATHER_MS);
+}
+
 const struct kept_answer *ships_answered(const struct fstree *t, uint64_t unique)
 {
 	for (const struct kept_answer *k = t->kept->answers; k < t->kept->answers + KEPT_ANSWERS; k++)

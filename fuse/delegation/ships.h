@@ -35,6 +35,8 @@ void ships_hand_over(struct fstree *t, const struct wire_handover *h);
 /* Sends what there is. To send can lose the session, with all that follows from that. */
 void ships_send(struct fstree *t);
 void ships_send_if_full(struct fstree *t);
+/* The handovers leave in a moment, even if no change comes. */
+void ships_send_soon(struct fstree *t);
 /* After ships_send(): the ship that ends the tenure, with the handovers that ADD gives. */
 void ships_send_last(struct fstree *t, void (*add)(struct fstree *t));
 

@@ -48,7 +48,7 @@ struct tenure {
 	unsigned nr_refusals; /* of tenures, in a row */
 	uint64_t begin_at_ms;
 	uint64_t used_ms;
-	uint64_t freed_in; /* the ship that tells the server of the inode that was freed last */
+	uint64_t freed_in; /* the ship that tells the server of the inode that was freed or given up last */
 	bool has_orphans;
 	uint64_t reaped_ms; /* when they were looked at last */
 	uint64_t next_ino, end_ino; /* numbers that the last tenure has left */
@@ -431,6 +431,18 @@ static bool is_in_use(const struct tenure *te, const struct owned_inode *in)
 	return in->linger_ms > uv_now(te->t->loop) || (vn && (vn->nr_holds || vn->nr_opens));
 }
 
+static bool keeps_removed(const struct tenure *te)
+{
+	return confwatch_config(te->t->m->watch)->level >= FILEOP_LEVEL_REFERRED;
+}
+
+static bool kernel_may_refer(const struct tenure *te, uint64_t ino)
+{
+	const struct vnode *vn = vnode_find(te->t->vnodes, ino);
+
+	return (vn && vn->nr_lookups) || !vnodes_are_sure_of(te->t->vnodes, ino);
+}
+
 /* INO loses its last name: does it have to stay for somebody? */
 static bool is_wanted(void *ctx, uint64_t ino)
 {
@@ -440,7 +452,7 @@ static bool is_wanted(void *ctx, uint64_t ino)
 
 	if (op_needs(rq->op.type, &rq->msg).shared)
 		in->linger_ms = uv_now(te->t->loop) + TIME_WALK_MS;
-	te->has_orphans |= is_in_use(te, in);
+	te->has_orphans |= keeps_removed(te) || is_in_use(te, in);
 	return is_in_use(te, in);
 }
 
@@ -463,15 +475,44 @@ static int commit(struct tenure *te, const struct kept_answer *answer)
 	return 1;
 }
 
-/* True: it is one that has to stay. */
-static bool reap(struct tenure *te, const struct owned_inode *in)
+/* Only the server can ask all kernels whether they refer to it (cfsd/core/orphans.h). */
+static void give_orphan(struct tenure *te, struct owned_inode *in)
 {
+	if (!kernel_may_refer(te, in->ino)) {
+		cache_revoke(te->t->cache, in->ino, in->granted);
+		in->granted = 0;
+	}
+	give_back(te, in->ino);
+	te->freed_in = client_last_ship(te->t->client) + 1;
+	ships_send_soon(te->t);
+}
+
+/* True: it is one that has to stay. MAY_WAIT: for the kernel to forget it, which it mostly does at once. */
+static bool reap(struct tenure *te, struct owned_inode *in, bool may_wait)
+{
+	bool is_referred;
+
 	if (!owned_is_orphan(in))
 		return false;
+	is_referred = keeps_removed(te) && kernel_may_refer(te, in->ino);
+	if (is_in_use(te, in) || (is_referred && may_wait))
+		return true;
+	if (is_referred || (keeps_removed(te) && !in->is_made)) {
+		give_orphan(te, in);
+		return false;
+	}
 	txn_clear(&te->txn);
-	if (is_in_use(te, in) || owned_reap(te->owned, in->ino, &te->txn) < 0)
+	if (owned_reap(te->owned, in->ino, &te->txn) < 0)
 		return true;
 	return (te->has_journal && journal_add_blank(&te->txn) < 0) || commit(te, NULL) <= 0;
+}
+
+void tenure_note_forget(struct fstree *t, uint64_t ino)
+{
+	struct owned_inode *in = t->tenure->has_orphans ? find(t->tenure, ino) : NULL;
+
+	if (in)
+		reap(t->tenure, in, true);
 }
 
 /* True: the server has never heard of this hold. */
@@ -485,7 +526,7 @@ static bool release(struct tenure *te, uint64_t ino)
 	in->held = false;
 	in->granted &= ~(uint32_t)TOKEN_STORE;
 	/* A file of O_TMPFILE is an orphan that is_wanted() has never seen. */
-	if (reap(te, in) && te->owned)
+	if (reap(te, in, true) && te->owned)
 		te->has_orphans = true;
 	return held;
 }
@@ -525,7 +566,7 @@ static bool run(struct tenure *te, struct request *rq, const struct op_needs *ne
 {
 	__attribute__((cleanup(wire_writer_release))) struct wire_writer scratch = { 0 };
 	struct op_env env = { .level = confwatch_config(te->t->m->watch)->level, .now_ns = nsec_now(),
-			      .is_open = is_wanted, .is_open_ctx = rq, .scratch = &scratch };
+			      .is_open = is_wanted, .is_open_ctx = rq, .keeps_removed = keeps_removed(te), .scratch = &scratch };
 	struct kept_answer a = { .unique = rq->op.core.ident };
 	int status, done;
 
@@ -667,7 +708,7 @@ static void reap_all(struct tenure *te)
 
 	for (struct owned_inode *in = owned_next(te->owned, NULL), *next; in; in = te->owned ? next : NULL) {
 		next = owned_next(te->owned, in);
-		left |= reap(te, in);
+		left |= reap(te, in, false);
 	}
 	te->has_orphans = left && te->owned;
 }

@@ -35,6 +35,8 @@ void tenure_give_up(struct fstree *t);
 int tenure_settle(struct fstree *t, mailbox_fn done, void *ctx);
 /* The server wants the tenure ID back, for the sake of INO. 0, or -ENOENT: it is not this mount's. */
 int tenure_recalled(struct fstree *t, uint64_t id, uint64_t ino);
+/* The kernel has given references to INO back. */
+void tenure_note_forget(struct fstree *t, uint64_t ino);
 /* Another mount changes IN. */
 void tenure_note_revoke(struct vnode *in);
 

@@ -29,6 +29,7 @@
 #include "common/log.h"
 #include "common/worker.h"
 #include "fuse/kernel/attach.h"
+#include "fuse/kernel/prune.h"
 
 enum { THREADS_MAX = 32 }; /* of a crew */
 /* Names are dealt with by a few threads only: each may wait long for a directory, and pages must not wait behind them. */
@@ -41,6 +42,7 @@ struct item {
 	uint64_t ino;
 	const char *name; /* to expire in DIR; INO is its lane then */
 	uint64_t dir;
+	struct prune prune; /* If this has an inode, INO is its lane. */
 	bool asks;
 	uint64_t *ret_size; /* If this is set, the kernel's size is only read into it. */
 	struct statx *ret_st; /* The same for all of its attributes. */
@@ -75,7 +77,8 @@ struct inval {
 	struct fuse_session *se;
 	const char *dir;
 	struct mailbox *mb;
-	struct crew *crews, *by_tag[JUNCTION_TAGS], *askers, *peekers; /* the loop's */
+	struct crew *crews, *by_tag[JUNCTION_TAGS], *askers, *peekers, *pruners; /* the loop's */
+	_Atomic uint32_t pruner; /* the thread that has pruned last */
 	pthread_mutex_t lock;
 };
 
@@ -174,6 +177,10 @@ static void carry_out(struct inval *iv, struct item *it)
 
 	if (it->name) {
 		expire_name(iv, it);
+		return;
+	}
+	if (it->prune.ino) {
+		prune_name(iv->dir, &it->prune, &iv->pruner);
 		return;
 	}
 	if (it->asks || it->ret_size || it->ret_st) {
@@ -438,9 +445,19 @@ void inval_stat(struct inval *iv, uint64_t fuse_ino, struct statx *ret_st, mailb
 	give(iv, crew_at(iv, &iv->peekers), &it);
 }
 
+void inval_prune(struct inval *iv, const struct prune *p)
+{
+	give(iv, crew_at(iv, &iv->pruners), &(struct item){ .ino = UINT64_MAX, .prune = *p });
+}
+
+bool inval_is_pruning(const struct inval *iv, uint32_t thread)
+{
+	return iv && thread && iv->pruner == thread;
+}
+
 bool inval_is_asking(struct inval *iv, uint32_t thread)
 {
-	for (const struct crew *c = iv && thread ? iv->crews : NULL; c; c = c->next)
+	for (const struct crew *c = iv && thread && thread != iv->pruner ? iv->crews : NULL; c; c = c->next)
 		for (size_t i = 0; i < c->nr_threads; i++)
 			if (c->threads[i].number == thread)
 				return true;

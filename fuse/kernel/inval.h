@@ -13,6 +13,7 @@
 
 struct fuse_session;
 struct inval;
+struct prune;
 struct statx;
 
 /* Starts the thread. DIR is where the session is mounted; DONE functions run on MB's loop. 0 or -errno. */
@@ -54,6 +55,10 @@ void inval_stat(struct inval *iv, uint64_t fuse_ino, struct statx *ret_st, mailb
 		void *ctx);
 /* Is it one of these that THREAD asks for? Nothing may be waited for then. */
 bool inval_is_asking(struct inval *iv, uint32_t thread);
+/* Calls prune_name() out of turn. */
+void inval_prune(struct inval *iv, const struct prune *p);
+/* Does THREAD do that? It is answered like any program, but must not wait for a server. */
+bool inval_is_pruning(const struct inval *iv, uint32_t thread);
 /* Detaches the mount point: from here because it may write back pages or wait for the mount's end, which the loop has to serve. */
 void inval_unmount(struct inval *iv, mailbox_fn done, void *ctx);
 

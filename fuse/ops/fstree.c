@@ -255,7 +255,8 @@ static int add_tree(struct mount *m, uint32_t fs, struct kept_tree *k)
 	t->root = (struct wire_attr){ .ino = FUSE_ROOT_ID, .mode = S_IFDIR | 0700, .nlink = 2 };
 	uv_timer_init(t->loop, &t->idle_timer);
 	uv_timer_init(t->loop, &t->silence);
-	t->idle_timer.data = t->silence.data = t;
+	uv_timer_init(t->loop, &t->atime_timer);
+	t->idle_timer.data = t->silence.data = t->atime_timer.data = t;
 	if (cache_new(CACHE_INODES, CACHE_NAMES, &t->cache) == 0 && vnodes_new(&t->vnodes) == 0 &&
 	    walks_new(&kept_head(m->kept)->refusals, fs, &t->walks) == 0 && recent_new(&t->told) == 0 &&
 	    recent_new(&t->stirred) == 0 && filelocks_new(&t->locks) == 0)
@@ -311,7 +312,7 @@ static void timer_closed(uv_handle_t *h)
 	struct fstree *t = h->data;
 
 	h->data = NULL;
-	if (!t->idle_timer.data && !t->silence.data)
+	if (!t->idle_timer.data && !t->silence.data && !t->atime_timer.data)
 		free(t);
 }
 
@@ -327,6 +328,7 @@ void fstree_free(struct fstree *t)
 	clean_pages_release(&t->clean);
 	cache_free(t->cache);
 	acl_cache_release(&t->acls);
+	accesses_release(&t->accesses);
 	vnodes_free(t->vnodes);
 	walks_free(t->walks);
 	recent_free(t->told);
@@ -335,4 +337,5 @@ void fstree_free(struct fstree *t)
 	shares_release(&t->lock_users);
 	uv_close((uv_handle_t *)&t->idle_timer, timer_closed);
 	uv_close((uv_handle_t *)&t->silence, timer_closed);
+	uv_close((uv_handle_t *)&t->atime_timer, timer_closed);
 }

@@ -11,6 +11,7 @@
 #include "fuse/kernel/channel.h"
 #include "fuse/coherence/late_size.h"
 #include "fuse/coherence/lend.h"
+#include "fuse/ops/atime.h"
 #include "fuse/ops/ops.h"
 #include "fuse/coherence/pages.h"
 #include "fuse/ops/removed.h"
@@ -98,6 +99,9 @@ static void answer(struct request *rq, const struct wire_attr *attr)
 		if (stores_flush_holes(rq->t, in, attr, kernel_told, rq))
 			return;
 	}
+	/* The kernel asks so before it reads from its pages, and a file can stay open for months. */
+	if (rq->has_handle && rq->fi.fh & FH_TOUCHES)
+		atime_note_read(rq->t, attr->ino, 0);
 	rq->told = true;
 	rq->failed_asks = in ? in->nr_failed_asks : 0;
 	if (attr->ino == FUSE_ROOT_ID)
@@ -209,6 +213,7 @@ void fuse_op_getattr(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info
 	walk_arrived(rq->t->walks, request_thread(rq), rq->ino);
 	rq->is_statx = channel_is_statx(rq->t->m->channel);
 	rq->has_handle = fi && !rq->is_statx;
+	rq->fi.fh = fi ? fi->fh : 0;
 	rq->guesses_at_start = rq->t->nr_guesses;
 	rq->believed = inval_is_asking(rq->t->m->inval, request_thread(rq));
 	rq->needs_stores = !fi && !rq->believed;
@@ -413,6 +418,8 @@ void fuse_op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set
 	msg->size = (uint64_t)st->st_size;
 	msg->atime = nsec_of(st->st_atim);
 	msg->mtime = nsec_of(st->st_mtim);
+	if (msg->valid & (SETATTR_ATIME | SETATTR_ATIME_NOW))
+		accesses_drop(&rq->t->accesses, rq->ino);
 	in = msg->valid & SETATTR_SIZE ? vnode_find_or_add(rq->t->vnodes, rq->ino) : NULL;
 	rq->is_setattr = true;
 	rq->truncates = in;

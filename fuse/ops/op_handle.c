@@ -163,11 +163,13 @@ static bool has_tree(fuse_req_t req, fuse_ino_t ino)
 
 void fuse_op_lookup_handle(fuse_req_t req, fuse_ino_t ino, const char *name)
 {
+	const uint32_t thread = (uint32_t)fuse_req_ctx(req)->pid;
 	struct mount *m = mount_of(req);
 	struct request *rq;
 
 	/* The notifier opens handles to see what the kernel has, and must not wait for a server. */
-	if (inval_is_asking(m->inval, (uint32_t)fuse_req_ctx(req)->pid) || !has_tree(req, ino)) {
+	if (inval_is_asking(m->inval, thread) || inval_is_pruning(m->inval, thread) ||
+	    !has_tree(req, ino)) {
 		reply_raw_err(req, -ENOENT);
 		return;
 	}

@@ -35,6 +35,7 @@
 #include "fuse/restart/kept.h"
 #include "fuse/request/kernel_wait.h"
 #include "fuse/ops/op_lock.h"
+#include "fuse/ops/atime.h"
 #include "fuse/ops/ops.h"
 #include "fuse/request/reply.h"
 #include "wire/fileop.h"
@@ -469,6 +470,7 @@ void fuse_op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	/* A daemon that was killed may have taken the user out, and not told the server. */
 	bool any = in && channel_unique(t->m->channel) & CHANNEL_AGAIN;
 
+	atime_note_close(t, fstree_ino(t, ino));
 	while (in && user_take(t, in, 0, owner_of(fi), &u))
 		any = true;
 	if (any)

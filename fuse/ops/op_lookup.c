@@ -223,10 +223,12 @@ void fuse_op_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data 
 	for (size_t i = 0; i < count; i++) {
 		struct fstree *t = fstree_of(req, forgets[i].ino);
 
-		if (t)
+		if (t) {
 			vnode_forget(t->vnodes, fstree_ino(t, forgets[i].ino), forgets[i].nlookup);
-		else if (mount_is_snapshot_node(forgets[i].ino))
+			tenure_note_forget(t, fstree_ino(t, forgets[i].ino));
+		} else if (mount_is_snapshot_node(forgets[i].ino)) {
 			view_forget(mount_of(req), forgets[i].ino, forgets[i].nlookup);
+		}
 	}
 	fuse_reply_none(req);
 }

@@ -242,6 +242,8 @@ static void set_reply_flags(struct request *rq, const struct vnode *in)
 		rq->fi.fh |= FH_DIRECT;
 	if (rq->fi.flags & OPEN_FOR_EXEC)
 		rq->fi.fh |= FH_PROGRAM;
+	if (open_flags(rq->fi.flags) & OPEN_READ && !(rq->fi.flags & O_NOATIME))
+		rq->fi.fh |= FH_TOUCHES;
 	if (t->m->lock_takes && locks_are_apart(t, ino, request_thread(rq)))
 		rq->fi.fh |= FH_APART;
 }
@@ -266,7 +268,7 @@ static void answer_open(struct request *rq, struct vnode *in, const struct wire_
 	in->mapped.is_bypassed |= rq->fi.flags & (O_APPEND | O_DIRECT) && open_flags(rq->fi.flags) & OPEN_WRITE;
 	/* The kernel will not tell of reads from the pages that it keeps. */
 	if (!made && rq->fi.keep_cache && open_flags(rq->fi.flags) & OPEN_READ)
-		atime_note_read(t, in->ino, rq->fi.flags);
+		atime_note_open(t, in->ino, rq->fi.flags);
 	if (!(made ? reply_create(rq, made) : reply_open(rq))) {
 		in->nr_mappable -= mappable;
 		drop_writer(in, flags);

@@ -134,8 +134,10 @@ static void has_place(struct fstree *t, uint64_t ino, fuse_ino_t dir, const char
 	struct vnode *in = vnode_find(t->vnodes, ino);
 
 	walk_told_all(t->walks, fstree_ino(t, dir), name, ino); /* the timeout moves along */
-	if (in)
-		walk_place_set(&in->place, dir, name);
+	if (!in)
+		return;
+	walk_place_set(&in->place, dir, name);
+	in->named_in = dir;
 }
 
 /* Has the kernel another inode under the name than INO, which the server has moved from there? */

@@ -77,6 +77,8 @@ void fuse_op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name);
 #define FH_PROGRAM (UINT64_C(1) << 62)
 /* Its locks count as those of another process (LOCK_IOCTL_APART). */
 #define FH_APART (UINT64_C(1) << 61)
+/* Reading it sets the atime. */
+#define FH_TOUCHES (UINT64_C(1) << 60)
 void fuse_op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 /* The reply to a create has brought an inode and a hold of it: counts the open and answers. */

@@ -5,9 +5,11 @@
 
 #include "fs/ops/own.h"
 #include "fuse/coherence/lend.h"
+#include "fuse/ops/atime.h"
 #include "fuse/ops/ops.h"
 #include "fuse/coherence/pages.h"
 #include "fuse/delegation/tenure.h"
+#include "fuse/coherence/referred.h"
 #include "fuse/ops/writable.h"
 #include "wire/fileop.h"
 
@@ -198,6 +200,17 @@ static void on_program_runs(void *m, struct rpc_conn *conn, struct rpc_req *rq, 
 		rpc_reply(rq, -EREMCHG, NULL);
 }
 
+static void on_referred(void *m, struct rpc_conn *conn, struct rpc_req *rq, const void *msg_)
+{
+	const struct msg_referred_req *msg = msg_;
+	struct fstree *t = served_over(m, conn, msg->fs);
+
+	if (t)
+		referred_answer(t, msg->inodes, rq);
+	else
+		rpc_reply(rq, -EREMCHG, NULL);
+}
+
 static void on_grown(void *m, struct rpc_conn *conn, struct rpc_req *rq, const void *msg_)
 {
 	const struct msg_grown_req *msg = msg_;
@@ -208,6 +221,16 @@ static void on_grown(void *m, struct rpc_conn *conn, struct rpc_req *rq, const v
 		pages_resized(t, in, msg->size, (enum grown_kind)msg->ask, answer, rq);
 	else
 		answer(rq);
+}
+
+static void on_atimes_touched(void *m, struct rpc_conn *conn, struct rpc_req *rq, const void *msg_)
+{
+	const struct msg_atimes_touched_req *msg = msg_;
+	struct fstree *t = served_over(m, conn, msg->fs);
+
+	(void)rq;
+	if (t)
+		atime_learn(t, msg->accesses);
 }
 
 static void on_session_lost(void *m, struct rpc_conn *conn, struct rpc_req *rq, const void *msg_)
@@ -230,5 +253,7 @@ void revoke_listen(struct mount *m)
 	rpc_handle(m->rpc, MSG_lock_recall, on_lock_recall, m);
 	rpc_handle(m->rpc, MSG_lock_confirm, on_lock_confirm, m);
 	rpc_handle(m->rpc, MSG_program_runs, on_program_runs, m);
+	rpc_handle(m->rpc, MSG_referred, on_referred, m);
 	rpc_handle(m->rpc, MSG_grown, on_grown, m);
+	rpc_handle(m->rpc, MSG_atimes_touched, on_atimes_touched, m);
 }

@@ -47,6 +47,9 @@ void reply_raw_err(fuse_req_t freq, int status)
 
 void reply_err(struct request *rq, int status)
 {
+	/* After any other error of a look-up the kernel would drop a name that may still be good. */
+	if (status == -EIO && inval_is_pruning(rq->t->m->inval, request_thread(rq)))
+		status = -EINTR;
 	if (status == -ESTALE)
 		walk_stale(rq->t->walks, request_thread(rq));
 	reply_raw_err(take(rq), status);
@@ -86,7 +89,7 @@ void reply_fill_stat(const struct fstree *t, const struct wire_attr *attr, struc
 	ret_st->st_size = (off_t)attr->size;
 	ret_st->st_blksize = BLOCK_SIZE;
 	ret_st->st_blocks = (blkcnt_t)attr->blocks;
-	ret_st->st_atim = nsec_to_timespec(attr->atime);
+	ret_st->st_atim = nsec_to_timespec(accesses_atime(&t->accesses, attr));
 	ret_st->st_mtim = nsec_to_timespec(attr->mtime);
 	ret_st->st_ctim = nsec_to_timespec(attr->ctime);
 }
@@ -104,6 +107,7 @@ static void note_size(const struct request *rq, const struct wire_attr *attr, bo
 		return;
 	if (!rq->keeps_pages)
 		in->kernel_change = attr->change;
+	in->end.known = attr->size;
 	if (attr->nlink)
 		in->had_xattrs = attr->flags & ATTR_XATTRS;
 	in->told = (struct vnode_told){ .known = true, .executable = attr->mode & (S_IXUSR | S_IXGRP | S_IXOTH), .flags = attr->flags };
@@ -166,6 +170,8 @@ static int fill_entry(struct request *rq, const struct wire_attr *attr, enum ent
 		return r;
 	if (S_ISDIR(attr->mode))
 		e.ino |= dir_number(rq, attr, named);
+	if (named)
+		vnode_find(t->vnodes, attr->ino)->named_in = rq->parent;
 	rq->keeps_pages = own_writes_keep_pages(rq, attr, &e.attr);
 	e.entry_timeout = named ? lend_name(rq, attr) : 0;
 	note_size(rq, attr, opened);

@@ -70,6 +70,8 @@ struct request *request_in(fuse_req_t freq, struct fstree *t, fuse_ino_t node, u
 	rq->freq = freq;
 	rq->parent = node;
 	rq->unique = channel_unique(t->m->channel);
+	if (inval_is_pruning(t->m->inval, request_thread(rq)))
+		rq->soft_ms = 1;
 	t->m->latest_request = rq;
 	lend_heard(rq);
 	return rq;
@@ -155,6 +157,11 @@ static void note_changed(struct request *rq, uint64_t ino)
 	vnode_settle(rq->t->vnodes, in);
 }
 
+static bool needs_sync(const struct request *rq)
+{
+	return rq->op.core.change && !op_needs(rq->op.type, &rq->msg).expendable;
+}
+
 /* What a sync has to cover: the inode, or the directories whose names changed. */
 static void note_change(struct request *rq)
 {
@@ -216,7 +223,7 @@ static void on_done(struct client_op *op, int status, const void *rep)
 {
 	struct request *rq = (struct request *)((char *)op - offsetof(struct request, op));
 
-	rq->t->nr_changing -= op->core.change;
+	rq->t->nr_changing -= needs_sync(rq);
 	if (op->core.change)
 		lend_change_ends(rq, status, rep);
 	if (rq->undo_log && rq->t->m->undo_repeats(rq, &status, rep))
@@ -249,7 +256,7 @@ void request_call(struct request *rq, enum msg_type type, request_done done)
 		done(rq, -ENOMEM, NULL);
 		return;
 	}
-	rq->t->nr_changing += rq->op.core.change;
+	rq->t->nr_changing += needs_sync(rq);
 	if (rq->freq)
 		fuse_req_interrupt_func(rq->freq, on_interrupt, rq);
 	if (rq->t->m->undo_jobs && rq->op.core.change && rq->t->m->undo_waits(rq))

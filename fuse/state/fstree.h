@@ -9,6 +9,7 @@
 #include "fs/lock/filelock.h"
 #include "common/recent.h"
 #include "common/share.h"
+#include "fuse/cache/accesses.h"
 #include "fuse/cache/acl_cache.h"
 #include "fuse/cache/cache.h"
 #include "fuse/kernel/caller.h"
@@ -78,6 +79,12 @@ struct fstree {
 	struct vnode *idle;
 	size_t nr_idle;
 	uv_timer_t idle_timer;
+
+	/* atime.c */
+	struct accesses accesses;
+	uv_timer_t atime_timer;
+	unsigned nr_touches;	 /* requests under way */
+	uint64_t atimes_from_ms; /* No access is noted before. */
 
 	struct early early[EARLY_PLACES];
 	struct local_reads *local_reads; /* local_read.c; NULL before the first */

@@ -78,8 +78,7 @@ struct mount {
 	uint64_t last_fh;
 	uint64_t nr_stores; /* requests with `is_store` so far */
 	bool warned_of_level, warned_of_acls; /* The log has said why an ACL was refused, and why one is not evaluated. */
-	bool warned_of_atime;
-	uint64_t nfs_look_ms; /* nfs_leases.c: when it looks at a caller again */
+	uint64_t nfs_look_ms;
 	struct lock_take *lock_takes; /* processes that are just being moved here */
 	struct settling *settlings;   /* who waits for ships (settle.h) */
 	struct foreign_wait *foreign_waits; /* who waits for a shared filesystem (foreign.h) */

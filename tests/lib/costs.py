@@ -13,7 +13,8 @@ import time
 
 REQUESTS = {1: "LOOKUP", 3: "GETATTR", 10: "UNLINK", 14: "OPEN", 15: "READ", 22: "GETXATTR", 23: "LISTXATTR", 25: "FLUSH", 35: "CREATE"}
 UNAWAITED = {2, 18, 29, 42}  # FORGET, RELEASE, RELEASEDIR, BATCH_FORGET
-MESSAGES = {0x202: "lookup", 0x203: "getattr", 0x205: "create", 0x209: "unlink", 0x20d: "open", 0x20f: "read", 0x212: "readdir"}
+MESSAGES = {0x202: "lookup", 0x203: "getattr", 0x205: "create", 0x209: "unlink", 0x20d: "open", 0x20f: "read", 0x212: "readdir",
+            0x238: "touch_atimes"}
 BACKGROUND = {0x20e, 0x213}  # release, and the statfs that keeps the mount fresh
 ENTRIES, LONG_ENTRIES, FILE_BYTES, TRIES = 40, 1000, 8 << 20, 200
 
@@ -190,6 +191,32 @@ def stat_again_for_long(d, _):
     return sorted(costs)[ENTRIES * 4 // 5]
 
 
+def access_times(d, there):
+    """Those of many files take one message, and the other mount gets them without asking."""
+    for i in range(ENTRIES):
+        create(f"{there}/{i}", bytes(4096))
+    time.sleep(1)
+    _, messages = cost(lambda: ([read(f"{d}/{i}") for i in range(ENTRIES)], time.sleep(1)))
+    return [], [m for m in messages if m not in ("lookup", "getattr", "readdir", "open", "read")]
+
+
+def access_times_of_others(d, there):
+    """A reader takes no token from this mount, which still shows the new times."""
+    def were_read():
+        return [st.st_atime_ns > st.st_ctime_ns for st in (os.stat(f"{d}/{i}") for i in range(ENTRIES))]
+
+    for i in range(ENTRIES):
+        create(f"{there}/{i}", bytes(4096))
+    assert not any(were_read())
+    for i in range(ENTRIES):
+        read(f"{there}/{i}")
+    time.sleep(1)
+    begin_anew(d)
+    seen = []
+    _, messages = cost(lambda: seen.extend(were_read()))
+    return ["old time"] * seen.count(False), messages
+
+
 def count(kind, call):
     return cost(call)[0].count(kind)
 
@@ -344,6 +371,8 @@ expect(stat_again_for_long, "", "")
 expect(miss_again, "", "")
 expect(open_read_close, "LOOKUP OPEN READ FLUSH", "lookup open read")
 expect(open_alone, "LOOKUP OPEN FLUSH", "lookup open read")
+expect(access_times, "", "touch_atimes")
+expect(access_times_of_others, "", "")
 expect(create_close, "GETATTR LOOKUP CREATE FLUSH", "create")
 expect(create_by_turns, "", "create")
 expect(create_by_turns_in_others_directory, "", "create")

@@ -51,6 +51,11 @@ def check(kind, fd, before):
     st = os.fstat(fd)
     assert st.st_nlink == 0 and lasting(st) == lasting(before), f"{lasting(st)}, {lasting(before)}"
     assert os.fstatvfs(fd).f_blocks > 0
+    if kind == "file":
+        with open(f"/proc/self/fd/{fd}") as file:
+            assert file.read() == "contents"
+    if kind == "symlink":
+        assert os.readlink("", dir_fd=fd) == "target"
     if KINDS[kind][1] & os.O_PATH:
         return
     os.fchmod(fd, 0o751)
@@ -68,8 +73,21 @@ def check(kind, fd, before):
     assert os.read(fd, 4) == (b"line" if kind == "fifo" else b"")
 
 
+def inodes(top):
+    st = os.statvfs(top)
+    return st.f_files - st.f_ffree
+
+
+def wait_for_inodes(top, count):
+    """The server keeps an inode for a moment when another process may be on its way to it."""
+    deadline = time.monotonic() + 150
+    while inodes(top) > count:
+        assert time.monotonic() < deadline, "the server does not free the inodes"
+        time.sleep(0.1)
+
+
 def main(here, there, daemon=None):
-    used_before, held = os.statvfs(here), []
+    used_before, held = inodes(here), []
     for kind, top, end in itertools.product(KINDS, (here, there), (remove, replace)):
         name, (make, flags) = f"{kind}-{end.__name__}-{len(held)}", KINDS[kind]
         make(f"{here}/{name}")
@@ -81,16 +99,15 @@ def main(here, there, daemon=None):
         if end is replace:
             remove(f"{top}/{name}", make)
 
-    # The server keeps an inode for a moment when another process may be on its way to it.
-    deadline = time.monotonic() + 150
-    while (now := os.statvfs(here)).f_files - now.f_ffree > used_before.f_files - used_before.f_ffree:
-        assert time.monotonic() < deadline, "the server does not free the inodes"
-        time.sleep(0.1)
+    wait_for_inodes(here, used_before + sum(kind in ("file", "symlink") for _, kind, *_ in held))
     if daemon:
         os.kill(int(daemon), signal.SIGKILL)
     for name, *what in held:
         print(name, flush=True)
         check(*what)
+    for _, _, fd, _ in held:
+        os.close(fd)
+    wait_for_inodes(here, used_before)
 
 
 main(*sys.argv[1:])

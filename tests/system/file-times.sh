@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
-# Birth times, and access times with and without the option relatime.
+# Birth times, and access times.
 . "$(dirname "$0")/../lib/functions.sh"
 requires_lab
 trap lab_cleanup EXIT
@@ -32,18 +32,20 @@ print(*(n for n in "fdl" if os.lstat(n).st_atime_ns > os.lstat(n).st_ctime_ns))'
 have_been_read() { [[ $(were_read "$1") == "$2" ]]; }
 read_all='cat f >/dev/null; ls d; readlink l >/dev/null'
 
-step "by default, and with O_NOATIME, a read leaves the access time"
+step "with noatime, and with O_NOATIME, a read leaves the access time"
+on node2 sh -c 'umount /cluster && mount -t fuse.cfs -o noatime cfs /cluster'
 sh_on node2 "echo text >f; mkdir d; ln -s f l; touch -h f d l; $read_all"
-on node3 sh -c 'umount /cluster && mount -t fuse.cfs -o relatime cfs /cluster'
+must_be "what was read" "$(were_read node2)" ""
 on node3 python3 -c 'import os
 os.read(os.open("/cluster/f", os.O_NOATIME), 9)
 os.listdir(os.open("/cluster/d", os.O_NOATIME))'
 must_be "what was read" "$(were_read node3)" ""
 
-step "with relatime the first read sets it, and nothing else"
+step "by default the first read sets it, and nothing else"
 changed=$(sh_on node2 'stat -c "%y %z" f d l')
 sh_on node3 "$read_all"
-eventually 5 "another node sees the access times" have_been_read node2 "f d l"
+must_be "what the reader sees at once" "$(were_read node3)" "f d l"
+eventually 30 "another node sees the access times" have_been_read node2 "f d l"
 must_be "the other times" "$(sh_on node2 'stat -c "%y %z" f d l')" "$changed"
 accessed=$(sh_on node3 'stat -c %x f d l')
 must_be "the access times" "$(sh_on node3 "$read_all; stat -c %x f d l")" "$accessed"
@@ -55,3 +57,46 @@ os.read(fd, 9)
 os.chmod(fd, 0o600)
 open("/cluster/f").read()
 print(os.fstat(fd).st_atime_ns > os.fstat(fd).st_ctime_ns)')" True
+
+old_files() { sh_on "$1" 'find scratch -type f -atime +30 | wc -l'; }
+has_old_files() { (($(old_files "$1") == $2)); }
+make_old() { sh_on node3 'touch -d "40 days ago" scratch/*'; }
+
+step "a cleaner on another node spares what was read, although it has cached the old times"
+sh_on node3 'mkdir scratch; for i in $(seq 600); do echo input >scratch/$i; done'
+make_old
+must_be "the old files" "$(old_files node2)" 600
+sh_on node1 'cat scratch/?* >/dev/null'
+eventually 30 "none is old" has_old_files node2 0
+
+step "so it does if the reader has a delegation, or unmounts at once"
+sh_on node3 'touch -d "40 days ago" scratch/*; cat scratch/* >/dev/null; sleep 1'
+eventually 30 "none is old" has_old_files node2 0
+make_old
+on node1 sh -c 'cat /cluster/scratch/* >/dev/null; umount /cluster && mount -t fuse.cfs cfs /cluster'
+eventually 30 "none is old" has_old_files node2 0
+
+step "a time that is set after the read stays"
+make_old
+sh_on node1 'tar --atime-preserve -c scratch | wc -c; cat scratch/1'
+eventually 30 "one file was read" has_old_files node2 599
+
+step "a file that stays open gets it from a read of cached pages"
+must_be "the times" "$(on node3 python3 -c 'import os, time
+fd = os.open("/cluster/f", os.O_RDONLY)
+os.read(fd, 9)
+os.utime(fd, ns=(1, os.fstat(fd).st_mtime_ns))
+time.sleep(0.2)
+os.pread(fd, 1, 0)
+print(os.fstat(fd).st_atime_ns > os.fstat(fd).st_ctime_ns)')" True
+
+step "a remount turns the updates on and off"
+is_touched() # NODE
+{
+	sh_on "$1" 'touch -d "40 days ago" f; cat f >/dev/null; test -z "$(find f -atime +30)"'
+}
+is_untouched() { ! is_touched "$1"; }
+on node2 mount -o remount,atime,relatime /cluster
+eventually 30 "a read sets the time" is_touched node2
+on node2 mount -o remount,noatime /cluster
+eventually 30 "a read leaves it" is_untouched node2

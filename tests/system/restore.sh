@@ -9,7 +9,8 @@ requires_program python3
 trap lab_cleanup EXIT
 
 run() { on node1 bash -eo pipefail -c "$1"; }
-tree() { on node1 python3 - "$@" <"$CFS_SRCDIR/tests/lib/odd_tree.py"; }
+# To list a tree is to read it, and the lists have access times.
+tree() { on node1 sh -c 'mount -o remount,noatime /cluster && exec python3 - "$@"' sh "$@" <"$CFS_SRCDIR/tests/lib/odd_tree.py"; }
 
 # The command of the manual that matches PATTERN, for a tree in DIR and archives in $backup.
 manual() # PATTERN DIR

@@ -150,6 +150,7 @@ must_equal "$monday" /cluster/spare
 step "the streams of release 0.3.0"
 on node1 cfs fs create old --at /cluster/old >/dev/null
 on node1 sh -ec 'cd /tmp; tar -xJ; cfs snapshot receive old <one; cfs snapshot receive old <two-since-one' <"$CFS_SRCDIR/tests/fixtures/streams-0.3.0.tar.xz"
+on node2 mount -o remount,noatime /cluster # The list has access times.
 diff <(on node1 cat /tmp/list-all) <(on node2 python3 - list-all /cluster/old <"$CFS_SRCDIR/tests/lib/odd_tree.py") | cut -c 1-400 || fail "the received tree differs"
 
 step "a rollback keeps the present files in a snapshot"

@@ -93,7 +93,7 @@ const struct model *model_without_charge(const struct model *m, uint64_t ino)
 	return copy;
 }
 
-size_t model_touched(const struct model *before, const struct model *after, uint64_t ret_inos[MODEL_TOUCHED_MAX])
+size_t model_touched(const struct model *before, const struct model *after, uint64_t *ret_inos, size_t max)
 {
 	size_t n = 0;
 
@@ -102,7 +102,7 @@ size_t model_touched(const struct model *before, const struct model *after, uint
 
 		if (old == after->inodes[j])
 			continue;
-		assert(n < MODEL_TOUCHED_MAX);
+		assert(n < max);
 		ret_inos[n++] = after->inodes[j]->ino;
 	}
 	return n;

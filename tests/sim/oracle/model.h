@@ -48,8 +48,10 @@ const struct model *model_without_charge(const struct model *m, uint64_t ino);
 
 /* No change touches more inodes. */
 enum { MODEL_TOUCHED_MAX = 4 };
+/* Nor does a record, which may free many. */
+enum { MODEL_RECORD_MAX = 128 };
 /* Those that are new or changed in AFTER, which one change or record has made of BEFORE. Returns how many. */
-size_t model_touched(const struct model *before, const struct model *after, uint64_t ret_inos[MODEL_TOUCHED_MAX]);
+size_t model_touched(const struct model *before, const struct model *after, uint64_t *ret_inos, size_t max);
 
 /* The model after the change C; MADE is the number for a new inode. NULL: C had to be refused. */
 const struct model *model_apply(const struct model *m, const struct call *c, uint64_t made);

@@ -64,7 +64,7 @@ static void add_local(struct drawing *d, struct local_change *l, uint64_t made)
 	if (l->call)
 		d->model = carried_out(d, l->call, l->made);
 	d->model = model_without_charge(d->model, l->freed);
-	l->nr_touched = model_touched(before, d->model, l->touched);
+	l->nr_touched = model_touched(before, d->model, l->touched, MODEL_TOUCHED_MAX);
 	l->moment = add_moment(d, (struct moment){ .call = l->call, .made_ino = l->call ? l->made : 0, .made = made });
 }
 
@@ -154,11 +154,11 @@ static void check_unowned(struct drawing *d, const struct state *s, uint64_t ino
 
 static void add_record(struct drawing *d, const struct state *s)
 {
-	uint64_t touched[MODEL_TOUCHED_MAX];
+	uint64_t touched[MODEL_RECORD_MAX];
 
 	if (s->call)
 		carried_out(d, s->call, s->made_ino);
-	for (size_t i = model_touched(s->parent->model, s->model, touched); i-- > 0;) {
+	for (size_t i = model_touched(s->parent->model, s->model, touched, MODEL_RECORD_MAX); i-- > 0;) {
 		check_unowned(d, s, touched[i]);
 		d->model = model_with(d->model, touched[i], model_find(s->model, touched[i]));
 	}

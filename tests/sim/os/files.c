@@ -15,6 +15,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "fuse/kernel/prune.h"
 #include "tests/sim/os/disk.h"
 #include "tests/sim/os/handle.h"
 #include "tests/sim/os/kernel.h"
@@ -262,6 +263,18 @@ void __wrap_attach_look(const char *dir, uint64_t ino, bool anew, struct statx *
 	*ret_st = (struct statx){
 		.stx_mode = (uint16_t)a.mode, .stx_uid = a.uid, .stx_gid = a.gid, .stx_size = a.size
 	};
+}
+
+WRAPS(prune_name);
+void __wrap_prune_name(const char *dir, const struct prune *p, _Atomic uint32_t *ret_thread)
+{
+	(void)dir;
+	*ret_thread = INT32_MAX - 1;
+	task_set_tag(*ret_thread);
+	task_enter_kernel();
+	kernel_prune(os_self->kernel, p->ino);
+	task_leave_kernel();
+	task_set_tag(0);
 }
 
 int __wrap_umount2(const char *target, int flags)

@@ -311,3 +311,24 @@ struct fuse_attr kernel_look(struct kernel *k, uint64_t nodeid, bool anew)
 	}
 	return in->attr;
 }
+
+void kernel_prune(struct kernel *k, uint64_t nodeid)
+{
+	_cleanup_inode_ struct inode *in = inode_ref(cached_inode(k, nodeid)), *held_dir = NULL, *found = NULL;
+	const struct dentry *d = NULL;
+	char name[sizeof(d->name)];
+	struct inode *dir;
+
+	if (!in || attr_refresh(k, k->root) < 0)
+		return;
+	DL_FOREACH(k->inodes, dir) {
+		DL_SEARCH_SCALAR(dir->names, d, inode, in);
+		if (d)
+			break;
+	}
+	if (!d)
+		return;
+	held_dir = inode_ref(dir);
+	memcpy(name, d->name, sizeof(name));
+	path_walk(k, held_dir, name, false, &found);
+}

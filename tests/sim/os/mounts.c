@@ -87,6 +87,8 @@ static void mount_main(void *arg)
 				   .dir = "/cluster",
 				   .ack_copies = m->run->scenario.ack_copies >> m->number & 1,
 				   .long_cache = m->run->scenario.long_cache,
+				   .relatime = true,
+				   .diratime = true,
 				   .gone = gone,
 				   .removed = removed };
 

@@ -146,7 +146,7 @@ Test(snapshots, a_file_that_was_only_open_is_not_kept)
 	cr_assert(is_stored(temporary));
 	cr_assert_eq(release(c, old), 0);
 	cr_assert_eq(release(c, temporary), 0);
-	cr_assert(!is_stored(temporary));
+	UNTIL(c->w, !is_stored(temporary));
 	cr_assert_eq(tree_digest(c, first), digest);
 	remove_snapshot(c, "first");
 	await_freeing();

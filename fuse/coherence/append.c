@@ -14,6 +14,9 @@ enum { PAUSE_MS = 100 };
 /* No thread takes this long from reading the kernel's size to sending its WRITE. */
 enum { MOVES_MS = 10000 };
 
+/* A thread that gets processor time does not take this long. */
+enum { RACE_MS = 1000 };
+
 /* The kernel shortens every write call to less than this. */
 #define RECORD_BYTES_MAX (UINT64_C(1) << 31)
 
@@ -87,12 +90,52 @@ bool append_goes_on(struct fstree *t, struct vnode *in)
 	return r->goes_on;
 }
 
+static void note_race(const struct fstree *t, struct vnode_end *end, uint64_t before, uint64_t size)
+{
+	const uint64_t now = uv_now(t->loop);
+
+	if (!end->race_ms || now >= end->race_ms + RACE_MS) {
+		end->race_from[1] = end->race_ms && now < end->race_ms + 2 * (uint64_t)RACE_MS ?
+					    end->race_from[0] :
+					    UINT64_MAX;
+		end->race_from[0] = UINT64_MAX;
+		end->race_ms = now;
+	}
+	end->race_from[0] = MIN(end->race_from[0], MIN(before, size));
+	end->race_fh = t->m->last_fh;
+	end->cut_from = size < before ? before : 0;
+}
+
 void append_end_moved(const struct fstree *t, struct vnode *in, uint64_t size)
 {
-	uint64_t before = in->kernel_size == VNODE_SIZE_UNSURE ? 0 : in->kernel_size;
+	const bool is_sure = in->kernel_size != VNODE_SIZE_UNSURE;
+	const uint64_t before = is_sure ? in->kernel_size : in->end.known;
 
 	in->end.lowest = MIN(append_end_moves(t, in) ? in->end.lowest : before, size);
 	in->end.moves_until_ms = uv_now(t->loop) + MOVES_MS;
+	if (size == UINT64_MAX)
+		return;
+	/* A new daemon has not heard of any size yet. */
+	if (size != before &&
+	    (before || is_sure || !t->is_inherited || in->nr_writers || in->end.race_ms))
+		note_race(t, &in->end, before, size);
+	in->end.known = size;
+}
+
+uint64_t append_race_from(const struct fstree *t, const struct vnode *in)
+{
+	const struct vnode_end *end = &in->end;
+	const uint64_t now = uv_now(t->loop);
+
+	if (!end->race_ms || now >= end->race_ms + 2 * (uint64_t)RACE_MS)
+		return UINT64_MAX;
+	return now < end->race_ms + RACE_MS ? MIN(end->race_from[0], end->race_from[1]) :
+					      end->race_from[0];
+}
+
+void append_race_ends(struct vnode *in)
+{
+	in->end.race_ms = 0;
 }
 
 bool append_end_moves(const struct fstree *t, const struct vnode *in)

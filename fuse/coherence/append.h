@@ -29,7 +29,12 @@ bool append_goes_on(struct fstree *t, struct vnode *in);
 
 /* Another mount has changed the file's size to SIZE, or may have. The kernel is not told yet. */
 void append_end_moved(const struct fstree *t, struct vnode *in, uint64_t size);
-/* Has that happened lately? */
+/* The lowest offset at which a call may append whose kernel had the size from before such a change;
+ * UINT64_MAX: none. */
+uint64_t append_race_from(const struct fstree *t, const struct vnode *in);
+/* The kernel has the true size, and no call that has read an older one is left. */
+void append_race_ends(struct vnode *in);
+/* Has another mount changed the size lately? */
 bool append_end_moves(const struct fstree *t, const struct vnode *in);
 
 #endif

@@ -125,8 +125,8 @@ int caller_system_call(uint32_t thread, struct caller_call *ret_call)
 	if (r < 0)
 		return r;
 	/* The text is "running" until it waits, and has the number -1 when it waits outside of a system call. */
-	if (sscanf(text, "%ld %lx %lx %lx %lx %lx %lx", &ret_call->number, &ret_call->args[0], &ret_call->args[1],
-		   &ret_call->args[2], &ret_call->args[3], &ret_call->args[4], &ret_call->args[5]) < 3)
+	if (sscanf(text, "%ld %lx %lx %lx %lx %lx %lx %*x %lx", &ret_call->number, &ret_call->args[0], &ret_call->args[1],
+		   &ret_call->args[2], &ret_call->args[3], &ret_call->args[4], &ret_call->args[5], &ret_call->pc) < 3)
 		return -EAGAIN;
 	return ret_call->number < 0 ? -ENODATA : 0;
 }
@@ -207,12 +207,22 @@ static int describe_write(const struct caller_call *call)
 	}
 }
 
+/* A worker of io_uring shows the call of the thread that has made it, or none. */
+static bool is_ring_worker(uint32_t thread, const struct caller_call *call)
+{
+	char name[32];
+
+	return !call->pc && !caller_read(thread, "comm", name, sizeof(name)) && !strncmp(name, "iou-", 4);
+}
+
 /* The result is never 0. */
 static void *read_write_call(void *thread)
 {
 	struct caller_call call = { 0 };
 	int r = caller_system_call((uint32_t)(uintptr_t)thread, &call);
 
+	if (!r && is_ring_worker((uint32_t)(uintptr_t)thread, &call))
+		r = -ENODATA;
 	return (void *)(intptr_t)(r < 0 ? r : describe_write(&call));
 }
 

@@ -24,7 +24,7 @@ bool caller_is_gone(uint32_t thread);
 
 struct caller_call {
 	long number;
-	unsigned long args[6];
+	unsigned long args[6], pc;
 };
 
 /* The system call that THREAD waits in. 0 or -errno; -EAGAIN: it does not wait yet. */
@@ -48,7 +48,7 @@ enum { CALLER_APPENDS = 1 << 0, CALLER_IN_PLACE = 1 << 1, CALLER_PIECES_SHIFT = 
 /*
  * What the kernel leaves out of a WRITE of THREAD: CALLER_APPENDS for RWF_APPEND, CALLER_IN_PLACE for RWF_NOAPPEND, and above them the
  * number of pieces. READER may be NULL only if the thread is known to wait for that WRITE. -EAGAIN: it does not wait yet; -EBUSY: READER
- * cannot tell now; any other -errno: the call cannot be seen.
+ * cannot tell now; -ENODATA: it uses AIO or io_uring; any other -errno: the call cannot be seen.
  */
 int caller_write_call(struct caller_reader *reader, uint32_t thread);
 void caller_reader_release(struct caller_reader *reader);

@@ -390,6 +390,7 @@ void fuse_op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size,
 	msg->data = (struct wire_blob){ data, (uint32_t)size };
 	rq->durable = is_ours_to_sync(fi);
 	rq->fi.flags = fi->flags;
+	rq->fi.fh = fi->fh;
 	rq->is_store = fi->writepage;
 	rq->t->m->nr_stores += rq->is_store;
 	rq->in_pages = is_in_pages(fi);

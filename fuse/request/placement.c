@@ -4,12 +4,17 @@
  * another mount has moved the end. So it goes out with WRITE_AT_END, and only a refusal makes the
  * mount look. For a while after such a move the kernel's size is in flux, and the mount looks
  * first.
+ *
+ * No look shows the flags of AIO and io_uring. Such a write fails with EAGAIN if it may be an
+ * append that another mount has overtaken, and would destroy what that mount has written.
  */
 #include "fuse/request/placement.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <sched.h>
+#include <string.h>
 
 #include "common/log.h"
 #include "fuse/coherence/append.h"
@@ -23,6 +28,15 @@ enum { WARN_MS = 10000 };
 enum { HABIT_MS = 1000 };
 /* The caller often needs this processor to fall asleep. */
 enum { YIELDS_MAX = 2 };
+
+/* Where a WRITE begins, compared with the sizes that its kernel can have had during the call. */
+enum where {
+	ANYWHERE,
+	BEFORE_END, /* It is no append. */
+	AT_OLD_END, /* Only a thread that was held up for seconds appends there. */
+	AT_RECENT_END, /* The end may have been there a moment ago. */
+	AT_KERNELS_END,
+};
 
 static struct vnode *vnode_of(const struct request *rq)
 {
@@ -51,7 +65,7 @@ static void send_append(struct request *rq, uint32_t pieces)
 	request_call(rq, MSG_write, on_answer);
 }
 
-/* Nothing tells an append from a write in place here, and to refuse both would break the latter. */
+/* Most such callers use write(2), and to refuse them would break ordinary programs. */
 static void send_unknown(struct request *rq)
 {
 	struct fstree *t = rq->t;
@@ -66,12 +80,91 @@ static void send_unknown(struct request *rq)
 	}
 	t->warn_of_append_at_ms = uv_now(t->loop) + WARN_MS;
 	log_warn("mount",
-		 "thread %u writes near the end of inode %" PRIu64 " of filesystem %u, which "
-		 "another node extends, and the flags of its call cannot be seen (AIO, io_uring or "
-		 "another pid namespace). With RWF_APPEND it overwrites that node's data: open the "
-		 "file with O_APPEND instead",
-		 request_thread(rq), rq->ino, t->fs);
+		 "a program writes near the end of inode %" PRIu64
+		 " of filesystem %u, which another "
+		 "node extends, and the mount cannot see its call from this pid namespace. With "
+		 "RWF_APPEND it overwrites that node's data: open the file with O_APPEND instead",
+		 rq->ino, t->fs);
 	send_in_place(rq, 0);
+}
+
+/* The call holds the file's lock, so a repetition of it finds the size that the kernel has now. */
+static void refuse(struct request *rq)
+{
+	struct vnode *in = vnode_of(rq);
+	struct fstree *t = rq->t;
+
+	if (uv_now(t->loop) >= t->warn_of_append_at_ms) {
+		t->warn_of_append_at_ms = uv_now(t->loop) + WARN_MS;
+		log_warn("mount",
+			 "a write of thread %u to inode %" PRIu64
+			 " of filesystem %u fails with EAGAIN: "
+			 "another node has just changed the file's size, and the mount cannot see "
+			 "whether "
+			 "AIO or io_uring appends. Repeat the write, or append with O_APPEND and "
+			 "no flags",
+			 request_thread(rq), rq->ino, t->fs);
+	}
+	if (in->kernel_size == in->end.known && !in->nr_asks && !pages_growing_to(t, in->ino))
+		append_race_ends(in);
+	rq->placed(rq, -EAGAIN, NULL);
+}
+
+static bool is_zero(struct wire_blob bytes)
+{
+	const uint8_t *p = bytes.p;
+
+	return !p[0] && !memcmp(p, p + 1, bytes.len - 1);
+}
+
+/* Writers that fill the gaps between each other's parts destroy nothing. */
+static void on_probed(struct request *probe, int status, const void *rep)
+{
+	struct request *rq = probe->handle;
+	const struct wire_blob there = status ? (struct wire_blob){ 0 } :
+						((const struct msg_read_rep *)rep)->data;
+	const uint64_t off = rq->msg.write.off;
+	const bool was_cut = rq->where == AT_KERNELS_END || off == vnode_of(rq)->end.cut_from;
+
+	request_free(probe);
+	if (status < 0)
+		rq->placed(rq, status, NULL);
+	else if (!there.len && !rq->missed_end)
+		send_in_place(rq, WRITE_AT_END);
+	else if (there.len ? !is_zero(there) : was_cut)
+		refuse(rq);
+	else
+		send_in_place(rq, 0);
+}
+
+static void probe_place(struct request *rq)
+{
+	const struct msg_write_req *msg = &rq->msg.write;
+	struct request *probe = request_own(rq->t, rq->ino);
+
+	if (!probe) {
+		rq->placed(rq, -ENOMEM, NULL);
+		return;
+	}
+	probe->handle = rq;
+	probe->msg.read =
+		(struct msg_read_req){ .ino = rq->ino, .off = msg->off, .len = msg->data.len };
+	request_call(probe, MSG_read, on_probed);
+}
+
+/* For AIO and io_uring. RWF_NOAPPEND shows only in an offset at which the file has not ended. */
+static void send_asynchronous(struct request *rq)
+{
+	if (rq->fi.flags & O_APPEND && rq->where == AT_OLD_END)
+		refuse(rq);
+	else if (rq->fi.flags & O_APPEND && rq->where != BEFORE_END)
+		send_append(rq, 1);
+	else if (rq->where == AT_KERNELS_END && !rq->missed_end)
+		send_in_place(rq, WRITE_AT_END);
+	else if (rq->where >= AT_RECENT_END)
+		probe_place(rq);
+	else
+		send_in_place(rq, 0);
 }
 
 /* CALL is a result of caller_write_call(). */
@@ -84,6 +177,10 @@ static void send_as_called(void *ctx, int call)
 
 	if (call == -ESHUTDOWN) {
 		rq->placed(rq, -ENOTCONN, NULL);
+		return;
+	}
+	if (call == -ENODATA) {
+		send_asynchronous(rq);
 		return;
 	}
 	if (call >= 0 && call & CALLER_APPENDS)
@@ -170,12 +267,36 @@ static bool is_in_doubt(const struct request *rq, const struct vnode *in, uint64
 	return end == VNODE_SIZE_UNSURE || (off == end && in->end.has_flagged_appends);
 }
 
+/* A program that has opened or locked the file since another mount's change has waited for that. */
+static bool may_race(const struct request *rq, const struct vnode *in)
+{
+	if (rq->fi.flags & O_APPEND || in->nr_asks || pages_growing_to(rq->t, in->ino))
+		return true;
+	return !in->locks.users && FH_NUMBER(rq->fi.fh) <= in->end.race_fh;
+}
+
+static enum where where_is(const struct request *rq, const struct vnode *in, uint64_t end)
+{
+	const uint64_t off = rq->msg.write.off;
+
+	if (off == end)
+		return AT_KERNELS_END;
+	if (!append_end_moves(rq->t, in))
+		return in->kernel_size != VNODE_SIZE_UNSURE && off < end ? BEFORE_END : ANYWHERE;
+	if (off < in->end.lowest)
+		return BEFORE_END;
+	if (off >= append_race_from(rq->t, in))
+		return may_race(rq, in) ? AT_RECENT_END : ANYWHERE;
+	return off < in->end.known && in->kernel_size == in->end.known ? AT_OLD_END : ANYWHERE;
+}
+
 void placement_send(struct request *rq, request_done done)
 {
 	const struct vnode *in = vnode_of(rq);
 	uint64_t end = kernel_end(rq->t, in);
 
 	rq->placed = done;
+	rq->where = where_is(rq, in, end);
 	if (is_in_doubt(rq, in, end))
 		look_at_call(rq);
 	else if (rq->fi.flags & O_APPEND)

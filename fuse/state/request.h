@@ -11,6 +11,9 @@
 #include "fuse/state/fstree.h"
 #include "fuse/state/pages_end.h"
 
+/* An open file's number, without the flags of fuse/ops/ops.h. Later files have higher ones. */
+#define FH_NUMBER(fh) ((fh) & ((UINT64_C(1) << 60) - 1))
+
 typedef void (*request_done)(struct request *rq, int status, const void *rep);
 
 struct request {
@@ -67,6 +70,7 @@ struct request {
 	struct core_slot *kept_slot; /* of a change whose answer waits (client_keep_slot()) */
 	bool may_miss_pages; /* a write(2) whose bytes may be missing from the kernel's pages (merge.h) */
 	bool missed_end;     /* The server has refused its WRITE_AT_END. */
+	uint8_t where;	     /* of a WRITE when it came: placement.c */
 	bool is_setattr;
 	bool opens_to_write;
 	bool is_overtaken; /* writable_check_run(): the server has asked about the file meanwhile. */

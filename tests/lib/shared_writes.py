@@ -4,6 +4,8 @@
 No byte has two writers, so each must find its own bytes as it left them. Prints the number of
 changes and of wrong results, and fails if there is a wrong one.
 """
+import errno
+import fcntl
 import mmap
 import os
 import random
@@ -11,6 +13,8 @@ import struct
 import sys
 import time
 import traceback
+
+import async_writes
 
 PAGE = mmap.PAGESIZE
 RWF_NOAPPEND = 0x20
@@ -218,14 +222,67 @@ def append_pieces():
     return appenders(os.O_WRONLY | os.O_APPEND, append, lambda n: 64 if n < 10 else 3000)
 
 
-def no_append():
+def append_async(kind):
+    """The mount cannot see the flag, so it may refuse the write. No record that it accepts is lost."""
+    def append(fd, data):
+        while (result := async_writes.write(kind, fd, data, 0, os.RWF_APPEND)) == -errno.EAGAIN:
+            pass
+        return result
+    return appenders(os.O_WRONLY, append, lambda _: 64) if async_writes.has(kind) else (0, 0)
+
+
+def append_aio():
+    return append_async("aio")
+
+
+def append_ring():
+    return append_async("ring")
+
+
+def stripes_ring():
+    """Writers that extend a file by turns, each with its own parts, are never refused."""
+    def writer(top):
+        def run(me):
+            fd = open_in(top, os.O_WRONLY)
+            for n in range(200):
+                assert async_writes.write("ring", fd, record(me, n, 64), 64 * (n * len(TOPS) + me), 0) == 64
+            return 200
+        return run
+
+    if not async_writes.has("ring"):
+        return 0, 0
+    create(0)
+    return records(together([writer(top) for top in TOPS]), lambda _: 64)
+
+
+def overwrite_ring():
+    """Neither is one that overwrites another mount's new record under a lock."""
+    if not async_writes.has("ring"):
+        return 0, 0
+    create(0)
+    fds = [open_in(top, os.O_WRONLY) for top in TOPS]
+    for n in range(50):
+        os.pwrite(fds[0], record(1, n, 64), 64 * n)
+        fcntl.flock(fds[1], fcntl.LOCK_EX)
+        assert async_writes.write("ring", fds[1], record(0, n, 64), 64 * n, 0) == 64
+        fcntl.flock(fds[1], fcntl.LOCK_UN)
+    return records([50], lambda _: 64)
+
+
+def no_append_ring():
+    def put(fd, data, at):
+        assert async_writes.write("ring", fd, data, at, RWF_NOAPPEND) == len(data)
+    return no_append(put) if async_writes.has("ring") else (0, 0)
+
+
+def no_append(put=lambda fd, data, at: os.pwritev(fd, [data], at, RWF_NOAPPEND)):
     """Each node appends records, and keeps their count in a header through the same descriptor."""
     def writer(top):
         def run(me):
             fd = open_in(top, os.O_WRONLY | os.O_APPEND)
             for n in rounds():
                 os.write(fd, record(me, n, 64))
-                os.pwritev(fd, [b"%7d\n" % (n + 1)], 8 * me, RWF_NOAPPEND)
+                put(fd, b"%7d\n" % (n + 1), 8 * me)
             return n + 1
         return run
 

@@ -37,6 +37,11 @@ for case in store-and-write store-beside-write truncation append-flag append-fla
 	check $case "$seconds" 2
 done
 
+step "AIO and io_uring, whose flags the mount cannot see"
+for case in append-aio append-ring stripes-ring overwrite-ring no-append-ring; do
+	check $case "$seconds" 2
+done
+
 for ack in node copies; do
 	step "three mounts with ack=$ack, while the server dies"
 	on node1 cfs fs set root ack=$ack

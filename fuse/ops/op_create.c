@@ -12,6 +12,7 @@
 #include "fuse/coherence/lend.h"
 #include "fuse/ops/name_report.h"
 #include "fuse/ops/ops.h"
+#include "fuse/request/nfs_leases.h"
 #include "fuse/request/reply.h"
 #include "wire/fileop.h"
 #include "wire/level.h"
@@ -91,7 +92,7 @@ static int check_create(const struct request *rq, bool is_tmpfile)
 {
 	if (is_tmpfile && confwatch_config(rq->t->m->watch)->level <= LEVEL_FIRST)
 		return -EOPNOTSUPP;
-	return vnodes_may_hold(rq->t->vnodes, request_cred(rq).uid) ? 0 : -EMFILE;
+	return vnodes_may_hold(rq->t->vnodes, request_cred(rq).uid) ? nfs_leases_check_open(rq) : -EMFILE;
 }
 
 void fuse_op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, struct fuse_file_info *fi)

@@ -413,7 +413,10 @@ void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		return;
 	rq->fi = *fi;
 	walk_opens(rq->t->walks, request_thread(rq));
-	nfs_leases_note_open(rq);
+	if (nfs_leases_check_open(rq) < 0) {
+		reply_err(rq, -EACCES);
+		return;
+	}
 	rq->opens_to_write = open_flags(fi->flags) & OPEN_WRITE;
 	if (rq->opens_to_write)
 		writable_check(rq, fi->flags & O_APPEND, open_allowed);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "fuse/request/nfs_leases.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
@@ -9,8 +10,9 @@
 #include "common/log.h"
 #include "fuse/kernel/caller.h"
 
-/* Reading /proc costs more than an open, so only a sample of the callers is looked at. */
-enum { SAMPLE_MS = 1000 };
+/* Reading /proc costs more than an open. No thread's number goes to another in this time. */
+enum { TRUST_MS = 1000 };
+enum { WARN_MS = 60000 };
 
 static bool is_nfs_server(uint32_t thread)
 {
@@ -27,20 +29,25 @@ static bool leases_are_enabled(void)
 	return fd >= 0 && read(fd, &digit, 1) == 1 && digit != '0';
 }
 
-void nfs_leases_note_open(const struct request *rq)
+int nfs_leases_check_open(const struct request *rq)
 {
+	const uint32_t thread = request_thread(rq);
 	struct mount *m = rq->t->m;
+	struct mount_opener *known = &m->openers[thread % MOUNT_OPENERS];
 	uint64_t now = uv_now(rq->t->loop);
 
-	if (now < m->nfs_look_ms)
-		return;
-	m->nfs_look_ms = now + SAMPLE_MS;
-	if (!is_nfs_server(request_thread(rq)) || !leases_are_enabled())
-		return;
-	m->nfs_look_ms = UINT64_MAX;
-	log_warn("mount",
-		 "%s is exported by NFS while leases are enabled, so NFS clients can miss the "
-		 "changes of other nodes. Set the sysctl fs.leases-enable to 0, and restart the "
-		 "NFS server",
-		 m->conf.dir);
+	if (!thread || (known->thread == thread && now < known->until_ms))
+		return 0;
+	if (!is_nfs_server(thread) || !leases_are_enabled()) {
+		*known = (struct mount_opener){ thread, now + TRUST_MS };
+		return 0;
+	}
+	if (now >= m->warn_of_nfs_at_ms) {
+		m->warn_of_nfs_at_ms = now + WARN_MS;
+		log_warn("mount",
+			 "%s refuses the NFS server's opens, because with leases NFS clients would "
+			 "miss the changes of other nodes. Set the sysctl fs.leases-enable to 0",
+			 m->conf.dir);
+	}
+	return -EACCES;
 }

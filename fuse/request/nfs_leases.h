@@ -2,14 +2,14 @@
 /*
  * The kernel's NFS server gives its clients delegations, which are leases. The kernel grants those
  * without asking the mount, and another node's change does not break them, so the clients would
- * keep old data. The mount can only warn.
+ * keep old data. The mount therefore opens no file for that server while leases are enabled.
  */
 #ifndef CFS_FUSE_REQUEST_NFS_LEASES_H
 #define CFS_FUSE_REQUEST_NFS_LEASES_H
 
 #include "fuse/state/request.h"
 
-/* RQ opens a file. Warns once if the NFS server does that while leases are enabled. */
-void nfs_leases_note_open(const struct request *rq);
+/* RQ opens or creates a file. 0, or -EACCES: it is that server's, and is refused. */
+int nfs_leases_check_open(const struct request *rq);
 
 #endif

@@ -52,6 +52,8 @@ struct mount_conf {
 
 struct request;
 
+enum { MOUNT_OPENERS = 256 };
+
 struct mount {
 	struct channel *channel;
 	struct mount_conf conf;
@@ -78,7 +80,11 @@ struct mount {
 	uint64_t last_fh;
 	uint64_t nr_stores; /* requests with `is_store` so far */
 	bool warned_of_level, warned_of_acls; /* The log has said why an ACL was refused, and why one is not evaluated. */
-	uint64_t nfs_look_ms;
+	struct mount_opener {
+		uint32_t thread;
+		uint64_t until_ms;
+	} openers[MOUNT_OPENERS]; /* threads that may open files (nfs_leases.c) */
+	uint64_t warn_of_nfs_at_ms;
 	struct lock_take *lock_takes; /* processes that are just being moved here */
 	struct settling *settlings;   /* who waits for ships (settle.h) */
 	struct foreign_wait *foreign_waits; /* who waits for a shared filesystem (foreign.h) */

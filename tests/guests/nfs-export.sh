@@ -21,7 +21,7 @@ serve='exportfs -o rw,fsid=0,no_subtree_check,no_root_squash "10.98.0.2:/cluster
 
 guests up 2
 guests cluster 1
-server 'modprobe nfsd; mount -t nfsd nfsd /proc/fs/nfsd
+server 'modprobe nfsd; mount -t nfsd nfsd /proc/fs/nfsd; echo 0 >/proc/sys/fs/leases-enable
 	mkdir -p /var/lib/nfs/v4recovery /cluster/a; touch /var/lib/nfs/etab /etc/exports
 	cfs fs create second --at /cluster/a/second; mkdir -p /cluster/a/second/b/c
 	setsid -f rpc.mountd -F -N 2 -N 3 >/dev/null 2>&1'

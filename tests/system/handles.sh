@@ -68,18 +68,21 @@ step "cfs finds the top of a filesystem under inode32"
 on node3 cfs quota set --tree /cluster/a/second/c 10M >/dev/null
 must_be "the size of that directory" "$(on node2 df --output=size /cluster/a/second/c | tail -n 1 | xargs)" 10240
 
-step "a mount warns when an NFS server may give delegations"
-opens_as() # NAME: two opens by a thread of that name, of which the mount looks at one at least
+step "a mount opens no file for an NFS server that may give delegations"
+opens_as() # NAME: how many of an open and a create succeed for a thread of that name
 {
-	py node1 'import time
-libc.prctl(15, sys.argv[1].encode())
-for _ in range(2):
-    open("/cluster/exported").close()
-    time.sleep(1.1)' "$1"
+	py node1 'libc.prctl(15, sys.argv[1].encode())
+def opens(name):
+    try:
+        return not open(name, "a").close()
+    except PermissionError:
+        return False
+print(opens("/cluster/exported") + opens("/cluster/made-by-" + sys.argv[1]))' "$1"
 }
 nfs_warnings() { lab log node1 mount.log | grep -c fs.leases-enable || true; }
+has_leases=$(cat /proc/sys/fs/leases-enable)
 on node1 touch /cluster/exported
-opens_as cat
+must_be "the opens of another program" "$(opens_as cat)" 2
 must_be "the warnings without one" "$(nfs_warnings)" 0
-opens_as nfsd
-must_be "the warnings with one" "$(nfs_warnings)" "$(cat /proc/sys/fs/leases-enable)"
+must_be "the server's opens" "$(opens_as nfsd)" $((has_leases ? 0 : 2))
+must_be "the warnings with one" "$(nfs_warnings)" "$has_leases"

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <zstd.h>
 
 #include "common/bytes.h"
@@ -77,9 +78,51 @@ void packer_free(struct packer *p)
 	free(p);
 }
 
+/* The room that is left for the packed body. */
+struct output {
+	uint8_t *at, *end;
+};
+
+/* A zstd frame of raw blocks (RFC 8878), which the library cannot be told to make. False: no room. */
+static bool put_plain(struct output *out, const uint8_t *bytes, size_t len)
+{
+	static const uint8_t head[] = { 0x28, 0xb5, 0x2f, 0xfd, 0, 0x38 /* a window of one block */ };
+	enum { BLOCK_MAX = 128 << 10, BLOCK_HEAD_SIZE = 3 };
+
+	if (!len)
+		return true;
+	if ((size_t)(out->end - out->at) < sizeof(head) + len + (len / BLOCK_MAX + 1) * BLOCK_HEAD_SIZE)
+		return false;
+	out->at = mempcpy(out->at, head, sizeof(head));
+	for (size_t n; len; bytes += n, len -= n) {
+		uint8_t block_head[4];
+
+		n = MIN(len, BLOCK_MAX);
+		put_le32(block_head, (uint32_t)(n << 3 | (n == len)));
+		out->at = mempcpy(mempcpy(out->at, block_head, BLOCK_HEAD_SIZE), bytes, n);
+	}
+	return true;
+}
+
+static bool put_compressed(struct packer *p, struct output *out, const uint8_t *bytes, size_t len)
+{
+	size_t n = ZSTD_compressCCtx(p->pack, out->at, (size_t)(out->end - out->at), bytes, len, LEVEL);
+
+	if (ZSTD_isError(n))
+		return false;
+	out->at += n;
+	return true;
+}
+
 bool pack_body(struct packer *p, struct wire_writer *w, size_t start)
 {
-	size_t body = start + FRAME_HEADER_LEN, raw = w->len - body, n;
+	return pack_body_parts(p, w, start, &(struct pack_part){ 0, w->len - start - FRAME_HEADER_LEN }, 1);
+}
+
+bool pack_body_parts(struct packer *p, struct wire_writer *w, size_t start, const struct pack_part *parts, size_t nr)
+{
+	size_t body = start + FRAME_HEADER_LEN, raw = w->len - body, done = 0;
+	struct output out;
 	uint8_t *packed;
 
 	/* Packed behind the frame, into room for less than what it is now, then moved over it. */
@@ -89,12 +132,15 @@ bool pack_body(struct packer *p, struct wire_writer *w, size_t start)
 		return false;
 	}
 	w->len -= raw;
-	n = ZSTD_compressCCtx(p->pack, packed + LENGTH_SIZE, raw - LENGTH_SIZE - 1, w->buf + body, raw, LEVEL);
-	if (ZSTD_isError(n))
+	out = (struct output){ packed + LENGTH_SIZE, packed + raw - 1 };
+	for (const struct pack_part *part = parts; part < parts + nr; done = part->at + part->len, part++)
+		if (!put_plain(&out, w->buf + body + done, part->at - done) || !put_compressed(p, &out, w->buf + body + part->at, part->len))
+			return false;
+	if (!put_plain(&out, w->buf + body + done, raw - done))
 		return false;
 	put_le32(packed, (uint32_t)raw);
-	memmove(w->buf + body, packed, n + LENGTH_SIZE);
-	w->len = body + n + LENGTH_SIZE;
+	memmove(w->buf + body, packed, (size_t)(out.at - packed));
+	w->len = body + (size_t)(out.at - packed);
 	return true;
 }
 

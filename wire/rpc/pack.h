@@ -14,6 +14,12 @@
 
 enum { PACK_MIN = 16 << 10 }; /* smaller bodies go as they are */
 
+/* Bytes of a body that are compressed by themselves. */
+struct pack_part {
+	size_t at, len;
+};
+enum { PACK_PARTS_MAX = 256 };
+
 /* What packing has brought on one connection. All zero: not tried yet. */
 struct pack_gauge {
 	uint64_t speed;	   /* bytes a second that this processor packs */
@@ -35,6 +41,8 @@ void packer_free(struct packer *p);
  * memory was short.
  */
 bool pack_body(struct packer *p, struct wire_writer *w, size_t start);
+/* The same, but only PARTS, which are in order, are compressed. */
+bool pack_body_parts(struct packer *p, struct wire_writer *w, size_t start, const struct pack_part *parts, size_t nr);
 /* FRAME with its body unpacked, at most MAX bytes; FRAME is freed in any case. -EBADMSG, -EMSGSIZE, -ENOMEM. */
 int unpack_body(struct packer *p, struct frame *frame, uint32_t max, struct frame **ret_frame);
 

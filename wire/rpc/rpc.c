@@ -20,6 +20,7 @@
 #include "common/cleanup.h"
 #include "common/log.h"
 #include "wire/errors.h"
+#include "wire/rpc/pack_parts.h"
 #include "wire/rpc/rpc_internal.h"
 #include "wire/rpc/rpc_latency.h"
 
@@ -189,19 +190,42 @@ void rpc_complete_all(struct rpc_conn *conn, int status)
 		call_finish(conn->calls, status, NULL);
 }
 
-/* A body that would wait for a slow link is packed meanwhile. For that it has to be whole. */
-static void pack_if_it_pays(struct rpc_conn *conn, struct wire_writer *w, size_t start, struct wire_gap *gap, struct frame_header *h)
+/* Decoding shows where in the body the extents are. */
+static bool pack_extents(struct packer *p, struct wire_writer *w, size_t start, uint16_t type)
+{
+	const uint8_t *body = w->buf + start + FRAME_HEADER_LEN;
+	struct pack_part parts[PACK_PARTS_MAX];
+	union {
+		struct msg_ship_req ship;
+		struct msg_repl_record_req record;
+	} req;
+	size_t nr;
+
+	if (msg_info(type)->decode_req(&(struct wire_reader){ body, w->buf + w->len }, &req) < 0)
+		return false;
+	nr = pack_extent_parts(pack_extents_of(type, &req), body, parts);
+	return nr && pack_body_parts(p, w, start, parts, nr);
+}
+
+/* A body that would wait for a slow link is packed meanwhile. For that it has to be whole. REQ: the request, also for a reply. */
+static void pack_if_it_pays(struct rpc_conn *conn, struct wire_writer *w, size_t start, struct wire_gap *gap, struct frame_header *h,
+			    const void *req)
 {
 	const struct transport_ops *ops = conn->ops;
 	size_t raw = w->len - start + gap->bytes.len;
+	bool is_one_part;
 	uint64_t begun;
 
-	if (w->err || raw < PACK_MIN || !ops->pace || !rpc_conn_is_up(conn) ||
-	    !pack_pays(&conn->gauge, ops->pace(conn->stream)) || wire_fill_gap(w, gap) < 0)
+	if (w->err || raw < PACK_MIN || !req || !ops->pace || !rpc_conn_is_up(conn))
+		return;
+	is_one_part = pack_is_one_part(h->type, req);
+	if (!is_one_part && (h->kind == FRAME_REPLY || pack_extents_of(h->type, req).len < PACK_MIN))
+		return;
+	if (!pack_pays(&conn->gauge, ops->pace(conn->stream)) || wire_fill_gap(w, gap) < 0)
 		return;
 	gap->bytes.len = 0;
 	begun = uv_hrtime();
-	h->packed = pack_body(conn->rpc->packer, w, start);
+	h->packed = is_one_part ? pack_body(conn->rpc->packer, w, start) : pack_extents(conn->rpc->packer, w, start, h->type);
 	pack_measured(&conn->gauge, raw, w->len - start, uv_hrtime() - begun);
 }
 
@@ -215,7 +239,8 @@ static bool give_gap(struct rpc_conn *conn, const struct wire_writer *w, const s
 }
 
 /* Appends a frame to what the stream has to send. Without ENCODE it has no body. */
-static int put_frame(struct rpc_conn *conn, struct frame_header *h, int (*encode)(struct wire_writer *w, const void *msg), const void *msg)
+static int put_frame(struct rpc_conn *conn, struct frame_header *h, int (*encode)(struct wire_writer *w, const void *msg), const void *msg,
+		     const void *req)
 {
 	const struct transport_ops *ops = conn->ops;
 	struct wire_writer *w = ops->out(conn->stream);
@@ -228,7 +253,7 @@ static int put_frame(struct rpc_conn *conn, struct frame_header *h, int (*encode
 	if (encode)
 		encode(w, msg);
 	w->gap = NULL;
-	pack_if_it_pays(conn, w, start, &gap, h);
+	pack_if_it_pays(conn, w, start, &gap, h, req);
 	r = frame_end_with_gap(w, start, gap.bytes.len, h);
 	if (r || !gap.bytes.len || give_gap(conn, w, &gap))
 		return r;
@@ -247,7 +272,7 @@ static int send_frame(struct rpc_conn *conn, enum frame_kind kind, const struct 
 
 	if (ops->backlog(conn->stream) > RPC_CALL_BACKLOG_MAX)
 		return -ENOBUFS;
-	r = put_frame(conn, &h, info->encode_req, msg);
+	r = put_frame(conn, &h, info->encode_req, msg, msg);
 	if (!r)
 		rpc_mark_dirty(conn);
 	return r;
@@ -343,8 +368,9 @@ static void received_reply(struct rpc_conn *conn, struct frame *frame)
 
 /* ---- requests ---- */
 
-void rpc_send_reply(struct rpc_conn *conn, const struct msg_info *info, uint16_t type, uint64_t id, int status,
-		    const void *rep)
+/* REQ: what is answered; may be NULL. */
+static void send_reply(struct rpc_conn *conn, const struct msg_info *info, uint16_t type, uint64_t id, int status, const void *rep,
+		       const void *req)
 {
 	const struct transport_ops *ops = conn->ops;
 	struct frame_header h = { .version = rpc_reply_version(conn, type, status), .kind = FRAME_REPLY, .type = type, .id = id };
@@ -356,10 +382,10 @@ void rpc_send_reply(struct rpc_conn *conn, const struct msg_info *info, uint16_t
 	if (conn->state == CONN_UP && conn->err == -EPROTONOSUPPORT && has_body)
 		return;
 	h.status = wire_status_from_errno(status);
-	r = put_frame(conn, &h, has_body ? info->encode_rep : NULL, rep);
+	r = put_frame(conn, &h, has_body ? info->encode_rep : NULL, rep, req);
 	if (r == -EMSGSIZE) {
 		log_error("wire", "%s: reply to %s is too large", conn->peer.address, info->name);
-		rpc_send_reply(conn, info, type, id, r, NULL);
+		send_reply(conn, info, type, id, r, NULL, NULL);
 		return;
 	}
 	if (!r && ops->backlog(conn->stream) > RPC_REPLY_BACKLOG_MAX) {
@@ -369,6 +395,12 @@ void rpc_send_reply(struct rpc_conn *conn, const struct msg_info *info, uint16_t
 	if (r < 0)
 		rpc_conn_fail(conn, r);
 	rpc_mark_dirty(conn);
+}
+
+void rpc_send_reply(struct rpc_conn *conn, const struct msg_info *info, uint16_t type, uint64_t id, int status,
+		    const void *rep)
+{
+	send_reply(conn, info, type, id, status, rep, NULL);
 }
 
 static void forget(struct rpc_req *rq)
@@ -390,7 +422,7 @@ void rpc_reply(struct rpc_req *rq, int status, const void *rep)
 		if (rq->arrived_ns)
 			latencies_add(conn->rpc->latencies, latency_kind_of(rq->info->number), (uv_hrtime() - rq->arrived_ns) / 1000);
 		forget(rq);
-		rpc_send_reply(conn, rq->info, rq->info->number, rq->id, status, rep);
+		send_reply(conn, rq->info, rq->info->number, rq->id, status, rep, rq->msg);
 	}
 	free(rq->frame);
 	free(rq);

@@ -6,7 +6,9 @@
 #include <string.h>
 
 #include "common/bytes.h"
-#include "wire/rpc/pack.h"
+#include "cluster/config/config.h"
+#include "fs/kv/txn.h"
+#include "wire/rpc/pack_parts.h"
 #include "wire/tcp/tcp_pace.h"
 
 enum { MB = 1000000, BODY = 256 << 10 };
@@ -145,4 +147,75 @@ Test(body, that_is_torn_or_empty_is_refused)
 	end = w.len;
 	for (w.len = start + FRAME_HEADER_LEN; w.len < end; w.len++)
 		cr_expect_eq(unpack_body(packer, as_received(start), BODY, &frame), -EBADMSG);
+}
+
+enum { FILE_BYTES = 160 << 10 };
+
+/* Text that shrinks a little by itself, and to nothing beside a copy. */
+static void fill_text(uint8_t *bytes, unsigned seed)
+{
+	for (size_t i = 0; i < FILE_BYTES; i++)
+		bytes[i] = (uint8_t)('a' + (rand_r(&seed) >> 8) % 16);
+}
+
+/* A body has a secret among its keys and in one file, and a guess in another file. Returns its packed length. */
+static size_t packed_with_guess(const uint8_t *secret, const uint8_t *guess)
+{
+	struct pack_part parts[PACK_PARTS_MAX];
+	struct packer *p = packer_new();
+	struct wire_writer out = { 0 };
+	struct txn txn = { 0 };
+	struct frame *frame;
+	uint8_t *body, *raw;
+	size_t len, nr;
+
+	txn_write(&txn, 5, 0, secret, FILE_BYTES);
+	txn_truncate(&txn, 5, FILE_BYTES);
+	txn_copy(&txn, 6, 0, 5, 0, 100);
+	txn_append(&txn, 7, 0, guess, FILE_BYTES);
+	txn_write(&txn, 8, 0, "short", 5);
+	frame_begin(&out);
+	wire_put_bytes(&out, secret, FILE_BYTES);
+	wire_put_bytes(&out, txn.extents.buf, txn.extents.len);
+	len = out.len - FRAME_HEADER_LEN;
+	body = out.buf + FRAME_HEADER_LEN;
+	raw = memcpy(malloc(len), body, len);
+	nr = pack_extent_parts((struct wire_blob){ body + FILE_BYTES, (uint32_t)txn.extents.len }, body, parts);
+	cr_assert_eq(nr, 2u);
+	cr_assert(pack_body_parts(p, &out, 0, parts, nr));
+
+	frame = malloc(sizeof(*frame) + out.len);
+	frame->h.length = (uint32_t)(out.len - FRAME_HEADER_LEN);
+	memcpy(frame->body, out.buf + FRAME_HEADER_LEN, frame->h.length);
+	cr_assert_eq(unpack_body(p, frame, UINT32_MAX, &frame), 0);
+	cr_assert(frame->h.length == len && !memcmp(frame->body, raw, len));
+	len = out.len;
+	free(frame);
+	free(raw);
+	wire_writer_release(&out);
+	txn_release(&txn);
+	packer_free(p);
+	return len;
+}
+
+Test(pack, the_length_does_not_tell_whether_two_files_are_alike)
+{
+	static uint8_t one[FILE_BYTES], other[FILE_BYTES];
+
+	fill_text(one, 1);
+	fill_text(other, 2);
+	cr_expect_eq(packed_with_guess(one, one) + packed_with_guess(other, other),
+		     packed_with_guess(one, other) + packed_with_guess(other, one));
+}
+
+Test(pack, what_may_mix_users_is_not_compressed)
+{
+	const struct msg_repl_record_req of_volume = { .fs = CONFIG_VOLUME_BASE + 1, .extents = { "x", 1 } };
+	const uint16_t mixed[] = { MSG_readdir, MSG_copy_keys, MSG_object_put, MSG_object_get, MSG_config_get, MSG_ship, MSG_repl_record };
+	const uint32_t fs = 1;
+
+	for (size_t i = 0; i < sizeof(mixed) / sizeof(mixed[0]); i++)
+		cr_expect(!pack_is_one_part(mixed[i], &fs));
+	cr_expect(pack_is_one_part(MSG_copy_blocks, &fs) && !pack_is_one_part(MSG_copy_blocks, &of_volume.fs));
+	cr_expect_eq(pack_extents_of(MSG_repl_record, &of_volume).len, 0u);
 }

@@ -419,6 +419,10 @@ static int show(struct args *a, bool all)
 		return 1;
 	if (quota_read_answering(a->type && !strcmp(a->type, "tree") && a->who ? a->fs_name : a->fs, &lines) < 0)
 		return 1;
+	if (a->who && !strcmp(a->type, "tree"))
+		quota_name_hidden(&lines, a->who);
+	quota_name_hidden(&lines, ".");
+	quota_name_hidden(&lines, getenv("HOME"));
 	snprintf(self, sizeof(self), "%u", geteuid());
 	if (a->who && strcmp(a->type, "tree"))
 		quota_add_unused(&lines, a->type, a->id);

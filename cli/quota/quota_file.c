@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -16,6 +17,7 @@
 #include "common/array.h"
 #include "common/cleanup.h"
 #include "common/dir.h"
+#include "cluster/config/inode32.h"
 #include "common/escape.h"
 
 /* ---- where things are ---- */
@@ -67,7 +69,8 @@ static int name_trees(struct quota_lines *lines, const char *fs)
 	for (size_t i = 0; i < lines->nr; i++) {
 		struct quota_line *l = &lines->of[i];
 
-		if (strcmp(l->type, "tree") || strcmp(l->fs, fs) || l->path || !strcmp(l->id, "default") || !strcmp(l->id, "-"))
+		if (strcmp(l->type, "tree") || strcmp(l->fs, fs) || l->path || !strcmp(l->id, "default") || !strcmp(l->id, "-") ||
+		    quota_is_hidden(l))
 			continue;
 		if (!*top && mounted_top(fs, top) < 0)
 			snprintf(top, sizeof(top), "%s:", fs);
@@ -362,4 +365,49 @@ int quota_locate(const char *dir, char ret_fs[CONFIG_NAME_MAX], char ret_path[4 
 	else
 		escape_path(*rest ? rest : ".", ret_path);
 	return r;
+}
+
+/* With the mount option inode32, programs see another number. */
+static bool is_top_of(const struct quota_line *l, const char *dir)
+{
+	const uint64_t ino = strtoull(l->id + 1, NULL, 10);
+	char fs[CONFIG_NAME_MAX];
+	struct stat st;
+
+	if (stat(dir, &st) < 0 || ((st.st_ino & JUNCTION_INO_MAX) != ino && (inode32_widen(st.st_ino) & JUNCTION_INO_MAX) != ino))
+		return false;
+	return !mounted_fs(dir, fs) && !strcmp(fs, l->fs);
+}
+
+static void name_hidden(struct quota_line *l, const char *real)
+{
+	char dir[PATH_MAX], id[4 * PATH_MAX], *slash;
+	const char *rest;
+
+	snprintf(dir, sizeof(dir), "%s", real);
+	while (!is_top_of(l, dir)) {
+		slash = strrchr(dir, '/');
+		if (slash == dir)
+			return;
+		*slash = '\0';
+	}
+	if (mounted_below_root(dir, &rest) < 0)
+		return;
+	escape_path(rest, id);
+	free(l->id);
+	l->id = strdup(id);
+	l->path = strdup(dir);
+	if (!l->id || !l->path)
+		abort();
+}
+
+void quota_name_hidden(struct quota_lines *l, const char *dir)
+{
+	char real[PATH_MAX] = "";
+
+	for (size_t i = 0; dir && i < l->nr; i++)
+		if (quota_is_hidden(&l->of[i]) && (*real || realpath(dir, real)))
+			name_hidden(&l->of[i], real);
+		else if (quota_is_hidden(&l->of[i]))
+			return;
 }

@@ -34,6 +34,12 @@ static inline bool quota_is_of_cluster(const struct quota_line *l)
 	return !*l->fs;
 }
 
+/* Of a tree below a directory that the caller may not list. Its id is a slash and its inode number. */
+static inline bool quota_is_hidden(const struct quota_line *l)
+{
+	return *l->id == '/';
+}
+
 static inline bool quota_has_limits(const struct quota_line *l)
 {
 	return l->bytes.soft || l->bytes.hard || l->files.soft || l->files.hard;
@@ -64,5 +70,7 @@ int quota_write(const char *fs, const char *line);
 int quota_read_check(const char *fs, char **ret_text);
 /* Which filesystem DIR is in, and where, as the file has it. 0 or -errno. */
 int quota_locate(const char *dir, char ret_fs[CONFIG_NAME_MAX], char ret_path[4 * PATH_MAX]);
+/* The caller knows the path DIR. Gives their names to the hidden trees on that path. */
+void quota_name_hidden(struct quota_lines *l, const char *dir);
 
 #endif

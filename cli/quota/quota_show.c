@@ -22,6 +22,8 @@ static const char *name_of(const struct quota_line *l)
 
 	if (l->path)
 		return l->path;
+	if (quota_is_hidden(l))
+		return "(hidden)";
 	if (l->id[0] < '0' || l->id[0] > '9')
 		return l->id;
 	if (!strcmp(l->type, "user") && (pw = getpwuid((uid_t)strtoul(l->id, NULL, 10))))

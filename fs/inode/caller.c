@@ -181,12 +181,23 @@ bool caller_may_write(const struct fs_view *view, const struct wire_cred *c, con
 	return (in->mode & bits) == bits || is_capable(c, CAP_DAC_OVERRIDE, in);
 }
 
-bool caller_may_enter(const struct fs_view *view, const struct wire_cred *c, const struct inode *dir)
+/* RIGHT: ACL_READ or ACL_EXECUTE, which are also the bits of the mode for others. */
+static bool may_search(const struct fs_view *view, const struct wire_cred *c, const struct inode *dir, uint16_t right)
 {
-	uint32_t bit = c->uid == dir->uid ? S_IXUSR : caller_is_member(c, dir->gid) ? S_IXGRP : S_IXOTH;
-	bool may = goes_by_acl(c, dir) ? acl_grants(view, c, dir, ACL_EXECUTE) : dir->mode & bit;
+	uint32_t bit = (uint32_t)right << (c->uid == dir->uid ? 6 : caller_is_member(c, dir->gid) ? 3 : 0);
+	bool may = goes_by_acl(c, dir) ? acl_grants(view, c, dir, right) : dir->mode & bit;
 
 	return may || is_capable(c, CAP_DAC_OVERRIDE, dir) || is_capable(c, CAP_DAC_READ_SEARCH, dir);
+}
+
+bool caller_may_enter(const struct fs_view *view, const struct wire_cred *c, const struct inode *dir)
+{
+	return may_search(view, c, dir, ACL_EXECUTE);
+}
+
+bool caller_may_list(const struct fs_view *view, const struct wire_cred *c, const struct inode *dir)
+{
+	return may_search(view, c, dir, ACL_READ);
 }
 
 bool caller_may_change_names(const struct fs_view *view, const struct wire_cred *c, const struct inode *dir)

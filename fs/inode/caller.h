@@ -31,6 +31,8 @@ bool caller_may_protect(const struct wire_cred *c, const struct inode *in);
 bool caller_is_member(const struct wire_cred *c, uint32_t gid);
 /* May go through DIR; with proof, for nobody else has looked. */
 bool caller_may_enter(const struct fs_view *view, const struct wire_cred *c, const struct inode *dir);
+/* May read the names in DIR; with proof. */
+bool caller_may_list(const struct fs_view *view, const struct wire_cred *c, const struct inode *dir);
 /* Has write permission by the mode or the ACL, or CAP_DAC_OVERRIDE. */
 bool caller_may_write(const struct fs_view *view, const struct wire_cred *c, const struct inode *in);
 /* May make and remove names in DIR. */

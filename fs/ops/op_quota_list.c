@@ -4,6 +4,8 @@
  * parents' names are looked through, and a check reads all inodes.
  */
 #include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "fs/inode/caller.h"
@@ -67,6 +69,10 @@ static int list_row(const struct fs_view *view, const struct wire_cred *cred, ui
 	/* Removed: that something of it is still there is root's to know. */
 	if (r == -EACCES || ((r == -ENOENT || r == -ENAMETOOLONG) && cred->uid))
 		return 0;
+	if (!r && p.is_hidden) {
+		p.at = 0;
+		snprintf(p.buf, sizeof(p.buf), QUOTA_HIDDEN "%" PRIu64, q->dir);
+	}
 	/* Of a path that is too long the end is shown. */
 	if (r == -ENAMETOOLONG) {
 		memcpy(p.buf + p.at, "...", 3);

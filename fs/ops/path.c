@@ -41,6 +41,7 @@ int path_find(const struct fs_view *view, const struct wire_cred *cred, uint64_t
 
 	p->at = sizeof(p->buf) - 1;
 	p->buf[p->at] = '\0';
+	p->is_hidden = false;
 	while (!r) {
 		if (!caller_may_enter(view, cred, &in))
 			return -EACCES;
@@ -49,6 +50,7 @@ int path_find(const struct fs_view *view, const struct wire_cred *cred, uint64_t
 		r = in.nlink ? prepend_name(view, in.parent, in.ino, p) : -ENOENT;
 		if (!r)
 			r = inode_load(view, in.parent, &in);
+		p->is_hidden |= !r && !caller_may_list(view, cred, &in);
 	}
 	/* The root directory has no name, and an empty path is that of a removed tree. */
 	if (!r && !p->buf[p->at])

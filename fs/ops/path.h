@@ -6,10 +6,14 @@
 #include "fs/kv/view.h"
 #include "wire/message.h"
 
+/* In a list of quotas, this and the inode number of a tree stand for a path that is hidden. No path begins like it. */
+#define QUOTA_HIDDEN "/"
+
 /* It is made from its end, and begins at buf[at]. */
 struct path {
 	char buf[WIRE_STR_MAX + 1];
 	size_t at;
+	bool is_hidden; /* One of its names is in a directory that the caller may not list. */
 };
 
 /* -EACCES: CRED cannot enter it; -ENOENT: it has no name any more; -ENAMETOOLONG: P has only its end. */

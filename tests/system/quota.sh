@@ -150,6 +150,11 @@ on node1 mv /cluster/projects/x/node1.1 /cluster/projects/moved || fail "mv cann
 has_files() { [[ $(used node1 "$1" "$2") == *" $3" ]]; }
 eventually 10 "what mv took away counts no more" has_files tree projects/x 1802
 must_be "what others see of it" "$(as node2 1000 cfs quota show | grep -c projects/x)" 1
+on node1 chmod 711 /cluster/projects
+seen=$(as node2 1000 sh -c 'cd /; cfs quota show; cfs quota report --json; cat /cluster/proc/cluster/cfs/root/quota')
+[[ $seen != *projects/x* && $seen == *"tree (hidden)"* ]] || fail "others see of what they cannot list: $seen"
+must_be "what those see who know its name" \
+	"$(as node2 1000 sh -c 'cfs quota show --tree /cluster/projects/x; cd /cluster/projects/x; cfs quota show' | grep -c projects/x)" 2
 on node1 chmod 700 /cluster/projects
 must_be "what they see of what they cannot enter" "$(as node2 1000 cat /cluster/proc/cluster/cfs/root/quota | grep -c 'tree projects\|user 0')" 0
 on node1 sh -c 'rm -r /cluster/projects/x'

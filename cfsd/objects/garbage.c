@@ -6,10 +6,10 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "cfsd/objects/grace.h"
 #include "cfsd/objects/job.h"
 #include "cluster/config/config_tier.h"
 #include "common/array.h"
-#include "common/nsec.h"
 #include "fs/objects/catalog.h"
 
 /* Each pass costs a sync. */
@@ -83,21 +83,22 @@ static uint64_t shortest_grace_s(const struct volume *v)
 static void list_garbage(struct volume *v, struct collector *c, bool in_tiers)
 {
 	VIEW_SCAN(s, store_view(v->store), &c->pass.next, VIEW_SAME_KIND);
-	const uint64_t now_s = nsec_now() / NSEC_PER_SEC;
 	MAP_EDIT(e, store_view(v->store));
 	struct catalog_entry entry;
 
 	for (unsigned i = 0; i < JOB_KEYS && key_pass_next(v, &c->pass, &s); i++) {
 		uint64_t grace_s;
+		bool has_begun;
 
 		if (catalog_decode(s.at.val, s.at.vlen, &entry) ||
 		    !!(entry.object.place & PLACE_TIER) != in_tiers)
 			continue;
 		grace_s = grace_s_of(v, entry.object.place);
-		if (!grace_s || (entry.used_s && now_s - MIN(now_s, entry.used_s) > grace_s))
+		has_begun = grace_has_begun(v, entry.used_s);
+		if (!grace_s || (has_begun && grace_elapsed_s(v, entry.used_s) > grace_s))
 			s.err = ARRAY_ADD(c->objects, c->nr_objects, entry.object);
-		else if (!entry.used_s && grace_s != UINT64_MAX)
-			s.err = catalog_date_garbage(&e.keys, &entry.object, now_s);
+		else if (!has_begun && grace_s != UINT64_MAX)
+			s.err = catalog_date_garbage(&e.keys, &entry.object, grace_stamp(v));
 	}
 	if (in_tiers)
 		job_commit(v, &e, s.err);
@@ -112,6 +113,8 @@ static void find_in_tiers(struct volume *v, struct collector *c)
 	if (grace_s != UINT64_MAX)
 		key_pass_begin(v, &c->pass, META_GARBAGE,
 			       PAUSE_MS + MIN(grace_s * 1000 / PASSES_PER_GRACE, DAY_MS));
+	if (grace_s && grace_s != UINT64_MAX)
+		grace_keep_clock(v);
 	if (c->pass.next.len)
 		list_garbage(v, c, true);
 }

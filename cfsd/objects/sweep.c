@@ -7,13 +7,13 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "cfsd/objects/grace.h"
 #include "cfsd/objects/job.h"
 #include "cfsd/volume/data_loss.h"
 #include "cluster/config/config_spread.h"
 #include "cluster/config/config_tier.h"
 #include "cluster/config/junction.h"
 #include "common/bytes.h"
-#include "common/nsec.h"
 #include "fs/objects/catalog.h"
 
 enum { FIRST_MS = 3600000, RETRY_MS = 600000, DAY_MS = 86400000 };
@@ -104,27 +104,28 @@ static bool is_grace_over(struct volume *v, struct map_edit *e, uint32_t fs)
 {
 	struct sweep *s = &v->serving->objects.sweep;
 	const struct config_tier *t = config_tier_by_id(v->svc->config, s->place & ~PLACE_TIER);
-	const uint64_t now_s = nsec_now() / NSEC_PER_SEC;
-	uint8_t began[sizeof(now_s)];
-	uint64_t end_s;
+	uint8_t began[sizeof(uint64_t)];
+	uint64_t elapsed_s;
 	char name[48];
 	VIEW_VALUE(val);
 
 	if (!(s->place & PLACE_TIER) || !t || !config_tier_grace_s(t))
 		return true;
 	snprintf(name, sizeof(name), "destroyed_%" PRIu32 "_%" PRIu32, fs, t->id);
-	if (!view_get(&e->keys.view, KEY_SYSTEM(name), &val) && val.len == sizeof(began)) {
+	if (!view_get(&e->keys.view, KEY_SYSTEM(name), &val) && val.len == sizeof(began) &&
+	    grace_has_begun(v, get_le64(val.p))) {
 		memcpy(began, val.p, sizeof(began));
 	} else {
-		put_le64(began, now_s);
+		put_le64(began, grace_stamp(v));
 		s->has_failed |= key_overlay_set(&e->keys, KEY_SYSTEM(name), began, sizeof(began)) <
 				 0;
 	}
-	end_s = get_le64(began) + config_tier_grace_s(t) + 1;
-	if (now_s >= end_s)
+	elapsed_s = grace_elapsed_s(v, get_le64(began));
+	if (elapsed_s > config_tier_grace_s(t))
 		return true;
 	s->has_kept = true;
-	s->due_ms = MIN(s->due_ms, volume_now_ms(v) + (end_s - now_s) * 1000);
+	s->due_ms = MIN(s->due_ms,
+			volume_now_ms(v) + (config_tier_grace_s(t) - elapsed_s + 1) * 1000);
 	return false;
 }
 
@@ -193,6 +194,8 @@ void sweep_tick(struct volume *v)
 
 	if (!s->due_ms)
 		s->due_ms = now + FIRST_MS;
+	if (s->has_kept)
+		grace_keep_clock(v);
 	if (s->has_kept && s->grace_sum != sum_graces(v->svc->config))
 		s->due_ms = now;
 	if (s->place ? !!s->call.call : now < s->due_ms && nr_destroyed == s->nr_destroyed)

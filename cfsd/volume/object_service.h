@@ -197,6 +197,7 @@ struct object_service {
 	} write_back;
 
 	struct key_pass cuts;
+	uint64_t clock_noted_ms; /* grace_keep_clock() */
 	uint64_t cuts_lsn;
 	/* For data volumes and for tiers, so that a tier's outage holds up no volume. */
 	struct collector collectors[2];

@@ -13,8 +13,8 @@
 struct catalog_entry {
 	struct wire_object object;
 	uint64_t referenced; /* the sum of the lengths of the rows that name it */
-	/* In seconds since 1970: about when it was last read. For garbage: when its grace time
-	 * began, or 0. */
+	/* In seconds since 1970: about when it was last read. For garbage: 0, or the stamp of
+	 * its grace time (cfsd/objects/grace.h). */
 	uint64_t used_s;
 };
 

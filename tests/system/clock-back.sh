@@ -15,19 +15,7 @@ ahead() { run 'cd /cluster; find d -newermt "1 hour" -o -newerct "1 hour" | sort
 lab up 1 --no-mount
 
 step "the server and the mount are a day ahead; no real clock is changed"
-on node1 cc -shared -fPIC -x c -o /tmp/ahead.so - <<'END'
-#include <sys/syscall.h>
-#include <time.h>
-#include <unistd.h>
-int clock_gettime(clockid_t id, struct timespec *t)
-{
-	int r = syscall(SYS_clock_gettime, id, t);
-
-	if (!r && id == CLOCK_REALTIME)
-		t->tv_sec += 86400;
-	return r;
-}
-END
+on node1 cc -shared -fPIC -x c -o /tmp/ahead.so - <"$CFS_SRCDIR/tests/lib/day_ahead.c"
 run "$stop_cfsd; LD_PRELOAD=/tmp/ahead.so cfsd 2>>/tmp/log
 	mkdir /tmp/m; LD_PRELOAD=/tmp/ahead.so mount.fuse.cfs cfs /tmp/m -o log=/tmp/log
 	(cd /tmp/m; mkdir d; for f in written touched cut left; do echo old >d/\$f; done)

@@ -6,6 +6,7 @@
 . "$CFS_SRCDIR/tests/lib/s3.sh"
 requires_lab
 requires_minio
+requires_program cc
 exec </dev/null
 trap lab_cleanup EXIT
 
@@ -94,6 +95,20 @@ said=$(on node1 cfs tier set --grace 1h 30m cold --cold-after 2d)
 on node1 cfs tier set cold --cold-after 1d
 must_be "the settings" "$(tier_says 't["grace"], t["default"]')" "5400 True"
 bucket_is_unchanged
+
+step "a clock that jumps a day ahead does not end it"
+on node1 cc -shared -fPIC -x c -o /tmp/ahead.so - <"$CFS_SRCDIR/tests/lib/day_ahead.c"
+for preload in "" /tmp/ahead.so; do
+	on node1 sh -c 'p=$(pidof cfsd); kill $p; tail --pid=$p -f /dev/null; LD_PRELOAD=$0 cfsd 2>>/tmp/log' "$preload"
+	on node1 cfs status --wait >/dev/null
+	on node1 cfs tier set cold --grace $((${#preload} + 90))m # which starts a sweep
+	bucket_is_unchanged
+done
+on node1 sh -c 'p=$(pidof cfsd); kill $p; tail --pid=$p -f /dev/null'
+stop node1
+start node1
+
+step "a shorter grace time does"
 on node1 cfs tier set cold --grace 3s
 eventually 60 "the bucket is empty" has_objects 0
 on node1 cfs tier set cold --grace 0

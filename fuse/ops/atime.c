@@ -172,10 +172,13 @@ void atime_note_read(struct fstree *t, uint64_t ino, int open_flags)
 	note(t, ino, open_flags);
 }
 
-/* If the kernel were told now, the first read(2) would have to ask for the attributes. */
+/*
+ * If the kernel were told now, the first read(2) would have to ask for the attributes. An open
+ * without even O_LARGEFILE is the kernel's own, for the flags of chattr(1).
+ */
 void atime_note_open(struct fstree *t, uint64_t ino, int open_flags)
 {
-	struct access *a = note(t, ino, open_flags);
+	struct access *a = open_flags ? note(t, ino, open_flags) : NULL;
 
 	if (a)
 		a->is_untold = true;

@@ -2,10 +2,12 @@
 #include "cfsd/disk_service.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "cfsd/disks/disk_admin.h"
+#include "cfsd/disks/replica_copy.h"
 #include "cfsd/service/disk_io.h"
 #include "cluster/member/cluster.h"
 #include "common/cleanup.h"
@@ -124,6 +126,8 @@ static void change(uv_work_t *work)
 
 	if (s->action == DISK_ADD)
 		s->refusal = disk_admin_add(s->cfsd->disks, s->dir);
+	else if (s->action == DISK_FIND)
+		s->refusal = disk_admin_find(s->cfsd->disks, s->dir);
 	else if (s->action >= DISK_SET_SSD)
 		s->refusal = disk_admin_set_class(s->cfsd->disks,
 						  s->action == DISK_SET_SSD ? CLASS_SSD : CLASS_HDD,
@@ -141,6 +145,39 @@ static void changed(uv_work_t *work, int cancelled)
 		return;
 	answer(s->cfsd, TAKE_PTR(s->rq), s->refusal, s->dir);
 	disk_service_follow(s);
+}
+
+static void measure(uv_work_t *work)
+{
+	struct disk_measure *m = work->data;
+
+	m->status = replica_measure(m->dir, &m->bytes);
+}
+
+static void measured(uv_work_t *work, int cancelled)
+{
+	struct disk_measure *m = work->data;
+	char text[48];
+	const int len = snprintf(text, sizeof(text), "{\"bytes\":%" PRIu64 "}", m->bytes);
+
+	(void)cancelled;
+	if (m->rq)
+		rpc_reply(TAKE_PTR(m->rq), m->status,
+			  &(struct msg_disk_control_rep){ "", "", { text, (uint32_t)len } });
+}
+
+static void begin_measure(struct disk_service *s, struct rpc_req *rq, const char *name)
+{
+	const struct config_fs *fs = config_fs_by_name(s->cfsd->config, name);
+	struct disk_measure *m = &s->measure;
+
+	if (!fs || m->rq) {
+		rpc_reply(rq, fs ? -EBUSY : -ENOENT, NULL);
+		return;
+	}
+	*m = (struct disk_measure){ .work.data = m, .rq = rq };
+	disks_find_replica(s->cfsd->disks, fs->id, m->dir);
+	uv_queue_work(&s->cfsd->loop, &m->work, measure, measured);
 }
 
 static const char *check(const struct disk_service *s, const struct msg_disk_control_req *m)
@@ -161,8 +198,12 @@ static void on_control(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 	const char *refusal;
 
 	(void)conn;
-	if (!s->cfsd->config || m->action > DISK_SET_HDD) {
+	if (!s->cfsd->config || m->action > DISK_MEASURE) {
 		rpc_reply(rq, s->cfsd->config ? -EINVAL : -EAGAIN, NULL);
+		return;
+	}
+	if (m->action == DISK_MEASURE) {
+		begin_measure(s, rq, m->dir);
 		return;
 	}
 	refusal = m->action == DISK_LIST ? "" : check(s, m);
@@ -190,5 +231,7 @@ void disk_service_release(struct disk_service *s)
 	rpc_handle(s->cfsd->rpc, MSG_disk_control, NULL, NULL);
 	if (s->rq)
 		rpc_reply(TAKE_PTR(s->rq), -ESHUTDOWN, NULL);
+	if (s->measure.rq)
+		rpc_reply(TAKE_PTR(s->measure.rq), -ESHUTDOWN, NULL);
 	uv_close((uv_handle_t *)&s->timer, NULL);
 }

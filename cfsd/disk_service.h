@@ -19,6 +19,15 @@ struct disk_service {
 	enum disk_action action;
 	char dir[PATH_MAX];
 	const char *refusal;
+
+	/* A large replica takes long to measure, and must not hold up a change. */
+	struct disk_measure {
+		uv_work_t work;
+		struct rpc_req *rq; /* NULL: there is none */
+		char dir[PATH_MAX];
+		uint64_t bytes;
+		int status;
+	} measure;
 };
 
 void disk_service_init(struct disk_service *s, struct cfsd *cfsd);

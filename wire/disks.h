@@ -16,6 +16,9 @@ enum disk_action {
 	DISK_GIVE_UP = 3,
 	DISK_SET_SSD = 4, /* These two need level 10. */
 	DISK_SET_HDD = 5,
+	/* Version 0.4.0 answers these two with EINVAL. */
+	DISK_FIND = 6, /* As DISK_LIST, and the reply has the disk's own name for `dir`. */
+	DISK_MEASURE = 7, /* `dir` names a filesystem. `disks` has the "bytes" of its replica. */
 };
 
 #endif

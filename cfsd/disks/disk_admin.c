@@ -262,6 +262,17 @@ static uint32_t find_named(struct disks *ds, const char *dir)
 	return disk == DISK_NONE && realpath(dir, path) ? find_by_dir(ds, path) : disk;
 }
 
+const char *disk_admin_find(struct disks *ds, char dir[PATH_MAX])
+{
+	const uint32_t disk = find_named(ds, dir);
+	LOCK_SCOPE(&ds->lock);
+
+	if (disk == DISK_NONE)
+		return NO_DISK;
+	snprintf(dir, PATH_MAX, "%s", ds->table.disks[disk].dir);
+	return NULL;
+}
+
 const char *disk_admin_set_class(struct disks *ds, enum disk_class disk_class, char dir[PATH_MAX])
 {
 	const uint32_t disk = find_named(ds, dir);

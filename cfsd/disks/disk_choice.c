@@ -3,8 +3,7 @@
 
 #include <sys/param.h>
 
-#define MARGIN_MIN (UINT64_C(48) << 20)
-#define MARGIN_MAX (UINT64_C(2) << 30)
+#include "common/disk/reserve.h"
 
 /*
  * A replica leaves a disk that is CROWDED, if it takes at least WORTH of that disk, and if the
@@ -12,15 +11,9 @@
  */
 enum { CROWDED_PERCENT = 60, WORTH_PERCENT = 1, GAIN_PERCENT = 15 };
 
-uint64_t disk_choice_margin(uint64_t size)
-{
-	return MIN(MAX(size / 10, MARGIN_MIN), MARGIN_MAX);
-}
-
 static bool fits(const struct disk_space *d, uint64_t bytes)
 {
-	return d->takes_replicas && d->free > bytes &&
-	       d->free - bytes > disk_choice_margin(d->size);
+	return d->takes_replicas && d->free > bytes && d->free - bytes > disk_move_margin(d->size);
 }
 
 bool disk_choice_narrow(struct disk_space disks[DISKS_MAX], enum disk_class disk_class,

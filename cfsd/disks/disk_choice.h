@@ -14,8 +14,6 @@ struct disk_space {
 	enum disk_class disk_class;
 };
 
-/* What a move leaves free on a disk of SIZE: more than the stores there keep in reserve. */
-uint64_t disk_choice_margin(uint64_t size);
 /* If a disk of that class has space for BYTES, the other classes take no replicas. Returns that. */
 bool disk_choice_narrow(struct disk_space disks[DISKS_MAX], enum disk_class disk_class,
 			uint64_t bytes);

@@ -16,6 +16,7 @@
 #include "cluster/config/config.h"
 #include "common/cleanup.h"
 #include "common/clock.h"
+#include "common/disk/reserve.h"
 #include "common/fault.h"
 #include "common/file.h"
 #include "common/file_tree.h"
@@ -78,7 +79,7 @@ static int pace(void *ctx, uint64_t bytes)
 
 	if (fstatvfs(j->copy.target, &st) < 0)
 		return -errno;
-	if (st.f_bavail * st.f_frsize < disk_choice_margin(st.f_blocks * st.f_frsize) ||
+	if (st.f_bavail * st.f_frsize < disk_move_margin(st.f_blocks * st.f_frsize) ||
 	    st.f_favail < st.f_files / 20)
 		return -ENOSPC;
 	LOCK_SCOPE(&j->ds->lock);
@@ -248,7 +249,9 @@ static uint32_t choose_target(struct disks *ds, const struct disk_space space[DI
 					     (is_retired || !has_class ||
 					      space[i].disk_class == wanted);
 	}
-	bytes = MAX(p->bytes, s->needed_bytes);
+	/* The size of a filesystem includes its spread data, so only a try shows what fits. */
+	bytes = is_retired && p->fs < CONFIG_VOLUME_BASE ? s->needed_bytes :
+							   MAX(p->bytes, s->needed_bytes);
 	must_leave = (disk_choice_narrow(allowed, wanted, bytes) && !has_class) || is_retired;
 	if (p->fs > CONFIG_VOLUME_BASE)
 		to = disk_choose_for_volume(allowed, must_leave ? DISK_NONE : p->disk, bytes);

@@ -12,6 +12,7 @@
 #include "common/by_id.h"
 #include "common/cleanup.h"
 #include "common/clock.h"
+#include "common/disk/reserve.h"
 #include "common/log.h"
 
 enum { LATE_MOUNT_MS = 10000, BEHIND_MS = 10000, SLOW_MS = 5000, SIZE_STEP = 1 << 20 };
@@ -465,7 +466,7 @@ static enum replica_order poll_behind(struct disks *ds, const struct replica_pla
 
 	disks_get_space(ds, p->old_disks | DISK_BIT(p->disk), space);
 	if (ds->table.disks[p->disk].is_retired ||
-	    (!p->old_disks && space[p->disk].free < disk_choice_margin(space[p->disk].size)))
+	    (!p->old_disks && space[p->disk].free < disk_move_margin(space[p->disk].size)))
 		s->is_abandoned = disk_choose(space, p->bytes) != DISK_NONE;
 	if (!s->is_abandoned || !is_closed)
 		return s->is_abandoned ? REPLICA_ABANDON : REPLICA_USE;

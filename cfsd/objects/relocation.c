@@ -13,7 +13,11 @@
 #include "fs/objects/cache.h"
 #include "fs/objects/catalog.h"
 
-enum { DAY_MS = 86400000, WAITING_MAX = 1024 /* objects that were read, and cannot return yet */ };
+enum {
+	DAY_MS = 86400000,
+	WAITING_MAX = 1024, /* objects that were read, and cannot return yet */
+	CHOICE_COST = 32, /* of a search for a stripe set; a key costs 1 */
+};
 
 static uint64_t cold_after_s(const struct volume *v)
 {
@@ -48,9 +52,26 @@ static bool has_any_to_code(const struct volume *v)
 	return a->volumes.bytes > a->coded && config_fs_code(v->svc->config, job_settings(v));
 }
 
+static bool coding_frees_space(const struct volume *v)
+{
+	return space_cost(v->svc->config, job_settings(v)) <
+	       space_cost_of_replicas(v->svc->config, job_settings(v));
+}
+
+static bool is_coding_urgent(const struct volume *v)
+{
+	return coding_frees_space(v) && is_short_of_space(v);
+}
+
+static uint32_t choose_stripe(const struct volume *v, uint32_t size, uint32_t from)
+{
+	return object_client_choose_stripe(v->svc->objects,
+					   &(struct stripe_wish){ job_settings(v), size, from });
+}
+
 static uint64_t code_after_s(const struct volume *v)
 {
-	if (is_short_of_space(v))
+	if (is_coding_urgent(v))
 		return 0;
 	return job_settings(v)->storage[STORAGE_CODE_AFTER] ?: CONFIG_CODE_AFTER_S;
 }
@@ -89,22 +110,28 @@ static bool is_current(struct volume *v, const struct wire_object *o,
 	       ret_entry->object.copy == o->copy;
 }
 
-/* 0: there is none. An object that must leave takes replicas while no stripe set is ready. */
+/*
+ * 0: there is none. An object that must leave takes replicas while no stripe set is ready. A move
+ * that frees space may use the reserve, so that a full cluster can go back to its former settings.
+ */
 static uint32_t choose_place(struct volume *v, struct relocation_job *job)
 {
+	const struct config *c = v->svc->config;
 	const struct config_fs *fs = job_settings(v);
+	struct space_wish wish = { .fs = fs, .size = job->from.size };
 	uint32_t place;
 
 	if (job->goal == GOAL_TIER)
 		return fs->tier | PLACE_TIER;
 	if (job->goal == GOAL_STRIPE) {
-		place = object_client_choose_stripe(v->svc->objects, fs, job->from.size);
+		place = choose_stripe(v, job->from.size, job->from.place);
 		if (place || !is_misplaced(v, job->from.place))
 			return place;
 		job->goal = GOAL_VOLUME;
 	}
-	return object_client_choose(v->svc->objects,
-				    &(struct space_wish){ .fs = fs, .size = job->from.size });
+	wish.frees_objects = space_move_frees(c, fs, job->from.place,
+					      space_cost_of_replicas(c, fs));
+	return object_client_choose(v->svc->objects, &wish);
 }
 
 static void begin_put(struct volume *v, struct relocation_job *job)
@@ -178,7 +205,7 @@ static void begin_job(struct volume *v, const struct wire_object *o, enum reloca
 	*job = (struct relocation_job){
 		.state = JOB_READING, .from = *o, .goal = goal, .bytes = malloc(o->size)
 	};
-	if (goal != GOAL_STRIPE || !is_short_of_space(v))
+	if (goal != GOAL_STRIPE || !is_coding_urgent(v))
 		job_count(v, o->size);
 	begin_put(v, job);
 }
@@ -227,7 +254,7 @@ static void take_used(struct volume *v)
 
 static bool can_code(const struct volume *v)
 {
-	return object_client_choose_stripe(v->svc->objects, job_settings(v), object_sizes()->chunk);
+	return choose_stripe(v, object_sizes()->chunk, 0);
 }
 
 static void scan_objects(struct volume *v)
@@ -235,7 +262,8 @@ static void scan_objects(struct volume *v)
 	const struct config_tier *tier = config_tier_by_id(v->svc->config, job_settings(v)->tier);
 	struct relocation *s = &v->serving->objects.relocation;
 	VIEW_SCAN(scan, store_view(v->store), &s->pass.next, VIEW_SAME_KIND);
-	const bool may_code = can_code(v);
+	const bool may_code = can_code(v),
+		   has_code = config_fs_code(v->svc->config, job_settings(v));
 	const uint64_t quiet_s = job_quiet_ms(code_after_s(v)) / 1000;
 	struct catalog_entry entry;
 
@@ -249,11 +277,16 @@ static void scan_objects(struct volume *v)
 		place = entry.object.place;
 		if (tier && !tier->is_read_only && unused_s(&entry) > cold_after_s(v))
 			goal = GOAL_TIER;
-		else if (may_code && unused_s(&entry) >= quiet_s)
+		else if (has_code && (unused_s(&entry) >= quiet_s || place_is_stripe(place)))
 			goal = GOAL_STRIPE;
-		if (is_misplaced(v, place) || (goal != GOAL_VOLUME && !(place & PLACE_TIER) &&
-					       (goal == GOAL_TIER || !place_is_stripe(place))))
+		if (is_misplaced(v, place) || (goal == GOAL_TIER && !(place & PLACE_TIER))) {
 			begin_job(v, &entry.object, goal);
+		} else if (goal == GOAL_STRIPE && may_code && !(place & PLACE_TIER) &&
+			   !place_is_stripe(place)) {
+			i += CHOICE_COST;
+			if (choose_stripe(v, entry.object.size, place))
+				begin_job(v, &entry.object, goal);
+		}
 	}
 }
 
@@ -303,7 +336,7 @@ bool relocation_is_busy(const struct object_service *s)
 
 bool relocation_may_free(const struct volume *v)
 {
-	return has_any_to_code(v) && can_code(v);
+	return has_any_to_code(v) && coding_frees_space(v) && can_code(v);
 }
 
 void relocation_release(struct object_service *s)

@@ -35,6 +35,7 @@
 #include "common/file.h"
 #include "common/log.h"
 #include "common/disk/async_write.h"
+#include "common/disk/reserve.h"
 #include "common/disk/uncached.h"
 #include "common/nsec.h"
 #include "fs/inode/inode.h"
@@ -50,9 +51,6 @@ enum { STREAM_PIECE = 256 << 10, STREAM_KEPT = 8 << 20 };
  */
 enum { WRITE_PIECE = 128 << 10 };
 
-/* The reserve keeps LevelDB going when the disk is full: merging tables takes room before it gives some back. */
-#define RESERVE_MIN ((uint64_t)16 << 20)
-#define RESERVE_MAX ((uint64_t)1 << 30)
 /*
  * When the disk runs short of inodes, each that is left counts for so many bytes. Room then dwindles as it does when bytes run out, and
  * all that is kept free for owners (tenure_io.c), for root and for LevelDB is kept in inodes as well.
@@ -704,8 +702,7 @@ static int ask_space(struct data_file *d, int64_t now)
 	avail = (uint64_t)st.f_bavail * st.f_frsize;
 	if (st.f_favail < INODES_FEW && st.f_favail < st.f_files / 2 && avail > st.f_favail * BYTES_PER_INODE)
 		avail = st.f_favail * BYTES_PER_INODE;
-	reserve = d->total / 20;
-	reserve = reserve < RESERVE_MIN ? RESERVE_MIN : reserve > RESERVE_MAX ? RESERVE_MAX : reserve;
+	reserve = disk_store_reserve(d->total);
 	d->free = avail > reserve ? avail - reserve : 0;
 	d->written = 0;
 	d->asked_ms = now;

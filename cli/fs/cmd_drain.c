@@ -119,7 +119,7 @@ static int preview(struct drain *d, const struct args *a)
 	size_t nr_at_risk;
 	bool fails;
 
-	if (fs_refuses_drain(d->cli->config, &d->node, why)) {
+	if (fs_refuses_drain(d->cli, &d->node, why)) {
 		snprintf(d->verdict, sizeof(d->verdict), "A drain is not possible, because %s.", why);
 		print_error("%s\n", d->verdict);
 		return 1;

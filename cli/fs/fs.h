@@ -110,6 +110,6 @@ int fs_use_node(const char *verb, struct cli_node *n, const char *node, enum nod
 /* The wait that fs_use_node() of cfs drain has left out for NO_WAIT. NODE must not point into the configuration. */
 int fs_wait_drained(struct cli_node *n, const struct config_node *node, uint64_t limit_s);
 /* Would fs_use_node() refuse to drain NODE? */
-bool fs_refuses_drain(const struct config *c, const struct config_node *node, char ret_why[FS_LINE_MAX]);
+bool fs_refuses_drain(const struct cli_node *n, const struct config_node *node, char ret_why[FS_LINE_MAX]);
 
 #endif

@@ -8,6 +8,7 @@
 
 #include "cli/fs/fs.h"
 #include "cli/fs/fs_spread.h"
+#include "cli/status/fit.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 
@@ -112,6 +113,20 @@ static void await_order(struct cli_node *n, uint32_t id, uint32_t to)
 	}
 }
 
+static bool all_fit(const struct cli_node *n, char **names, size_t nr, uint32_t to)
+{
+	FIT_CHANGE(change, n->config);
+	bool copies = false;
+
+	for (size_t i = 0; i < nr; i++) {
+		const struct config_fs *fs = fs_find(n, names[i]);
+
+		copies |= !config_fs_is_member(fs, to);
+		fit_change_apply(&change, CMD_fs_add_member, &(struct cmd_fs_add_member){ fs->id, to });
+	}
+	return !copies || fit_prepare("fs", n, &change);
+}
+
 /* All move at once, and none unless all can. */
 int fs_move(struct cli_node *n, const struct fs_args *a)
 {
@@ -128,6 +143,8 @@ int fs_move(struct cli_node *n, const struct fs_args *a)
 	for (size_t i = 0; i < nr; i++)
 		if (!may_move(n, fs_find(n, a->words[i]), to))
 			return 1;
+	if (to && !all_fit(n, a->words, nr, to->id))
+		return 1;
 	for (; m->nr < nr; m->nr++) {
 		const struct config_fs *fs = fs_find(n, a->words[m->nr]);
 
@@ -178,8 +195,16 @@ static int report_placed(const struct cli_node *n, const struct cmd_fs_place *cm
 static int place(struct cli_node *n, const struct config_fs *fs, struct cmd_fs_place cmd, bool no_wait)
 {
 	const char *node = fs_node_name(n, cmd.add ? cmd.add : cmd.remove);
-	int r = cli_order(n, CMD_fs_place, &cmd);
+	FIT_CHANGE(change, n->config);
+	char why[FIT_WHY_MAX];
+	int r;
 
+	fit_change_apply(&change, CMD_fs_place, &cmd);
+	if (fit_refuses(n, &change, why)) {
+		print_error("cfs fs: nothing was changed, because %s\n", why);
+		return 1;
+	}
+	r = cli_order(n, CMD_fs_place, &cmd);
 	if (r == -EMLINK)
 		print_error("cfs fs: %s has the maximum of %d replicas: remove a replica first\n", fs->name, CONFIG_MEMBERS_MAX);
 	else if (r == -ENOTEMPTY)

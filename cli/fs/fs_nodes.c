@@ -11,6 +11,7 @@
 #include "cli/process/lazy_wait.h"
 #include "cli/lib/removal.h"
 #include "cli/service/state.h"
+#include "cli/status/fit.h"
 #include "cluster/config/config_spread.h"
 #include "common/cleanup.h"
 #include "common/clock.h"
@@ -126,10 +127,19 @@ static bool is_needed_for_code(const struct config *c, const struct config_node 
 	return false;
 }
 
+/* False: the node has nothing to give up. The replicas of one that is down are rebuilt in any case. */
+static bool plan_emptying(const struct config *c, const struct config_node *node, struct fit_change *change)
+{
+	change->node = node->id;
+	fit_change_apply(change, CMD_node_set_use, &(struct cmd_node_set_use){ node->id, NODE_DRAINED });
+	return node->state == NODE_UP && node->use == NODE_STORES && nr_copies_on(c, node->id);
+}
+
 int fs_use_node(const char *verb, struct cli_node *n, const char *name, enum node_use use, bool no_wait, uint64_t limit_s)
 {
 	const struct config_node *node = cli_node_find(verb, n, name);
 	uint32_t id = node ? node->id : 0;
+	FIT_CHANGE(change, n->config);
 	char why[FS_LINE_MAX];
 	int r;
 
@@ -146,6 +156,8 @@ int fs_use_node(const char *verb, struct cli_node *n, const char *name, enum nod
 		print_error("cfs %s: %s\n", verb, why);
 		return 1;
 	}
+	if (use != NODE_STORES && plan_emptying(n->config, node, &change) && !fit_prepare(verb, n, &change))
+		return 1;
 	r = cli_order(n, CMD_node_set_use, &(struct cmd_node_set_use){ id, (uint8_t)use });
 	if (r == -ENOSPC) {
 		describe_last_store(node, why);
@@ -168,10 +180,13 @@ int fs_wait_drained(struct cli_node *n, const struct config_node *node, uint64_t
 	return nr_copies_on(n->config, node->id) ? empty("node drain", n, node->id, NODE_WITNESS, limit_s) : 0;
 }
 
-bool fs_refuses_drain(const struct config *c, const struct config_node *node, char ret_why[FS_LINE_MAX])
+bool fs_refuses_drain(const struct cli_node *n, const struct config_node *node, char ret_why[FS_LINE_MAX])
 {
+	const struct config *c = n->config;
+	FIT_CHANGE(change, c);
+
 	if (node->use != NODE_STORES || node->state == NODE_NEVERUP || config_nr_stores(c) > 1)
-		return is_needed_for_code(c, node, ret_why);
+		return is_needed_for_code(c, node, ret_why) || (plan_emptying(c, node, &change) && fit_refuses(n, &change, ret_why));
 	describe_last_store(node, ret_why);
 	return true;
 }

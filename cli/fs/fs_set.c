@@ -10,6 +10,7 @@
 #include "cli/lib/args.h"
 #include "cli/lib/spread_mode.h"
 #include "cli/lib/units.h"
+#include "cli/status/fit.h"
 #include "cli/tier/tier.h"
 #include "common/escape.h"
 #include "common/input.h"
@@ -224,6 +225,24 @@ static bool check_change(const struct config *config, struct change *c)
 	return check_storage(config, c);
 }
 
+static bool fits(const struct cli_node *n, const struct change *c)
+{
+	static const uint8_t placing[] = { STORAGE_CLASS, STORAGE_DATA_CLASS, STORAGE_CODE };
+	const struct config_fs *before = &c->before, *after = &c->after;
+	bool moves_data = after->copies != before->copies || after->spread != before->spread || c->values[SET_TIER] != before->tier;
+	FIT_CHANGE(change, n->config);
+
+	for (size_t i = 0; i < sizeof(placing); i++) {
+		moves_data |= after->storage[placing[i]] != before->storage[placing[i]];
+		fit_change_apply(&change, CMD_fs_set_storage, &(struct cmd_fs_set_storage){ after->id, placing[i], after->storage[placing[i]] });
+	}
+	fit_change_apply(&change, CMD_fs_set_copies, &(struct cmd_fs_set_copies){ after->id, after->copies });
+	fit_change_apply(&change, CMD_fs_set_spread, &(struct cmd_fs_set_spread){ after->id, after->spread });
+	if (concerns_tier(c))
+		fit_change_apply(&change, CMD_fs_set_tier, &(struct cmd_fs_set_tier){ after->id, (uint32_t)c->values[SET_TIER] });
+	return !moves_data || fit_prepare("fs", n, &change);
+}
+
 static int send_orders(struct cli_node *n, const struct fs_args *a, const struct change *c)
 {
 	const struct cmd_fs_set_tier tier = { c->before.id, (uint32_t)c->values[SET_TIER], (uint32_t)c->values[SET_COLD_AFTER] };
@@ -283,7 +302,7 @@ int fs_set(struct cli_node *n, const struct fs_args *a)
 	c.before = *fs;
 	for (unsigned i = 1; i < a->nr_words; i++)
 		parse_setting(a->words[i], &c);
-	if (!check_change(n->config, &c))
+	if (!check_change(n->config, &c) || !fits(n, &c))
 		return 1;
 	tell_times(&c);
 	r = send_orders(n, a, &c);

@@ -12,6 +12,7 @@
 #include "cli/lib/integrity.h"
 #include "cli/lib/published.h"
 #include "cli/status/disks.h"
+#include "cli/status/fit.h"
 #include "cluster/config/config_storage.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
@@ -241,11 +242,42 @@ static int set_class(struct target *t, const struct disk_args *a)
 	return !disks;
 }
 
+static void resolve_links(struct target *t)
+{
+	_cleanup_free_ struct msg_disk_control_rep *rep = NULL;
+
+	if (!cli_ask_node(t->cli, t->node, PORT_FILES, MSG_disk_control,
+			  &(struct msg_disk_control_req){ DISK_FIND, t->dir }, CHANGE_MS,
+			  (void *)&rep) &&
+	    !*rep->refusal)
+		snprintf(t->dir, sizeof(t->dir), "%s", rep->dir);
+}
+
+/* The node explains why it refuses its last disk. The replicas of a failed one are gone already. */
+static bool may_remove(struct target *t)
+{
+	json_auto_t *disks = ask(t, DISK_LIST);
+	FIT_CHANGE(change, t->cli->config);
+	size_t nr_used = 0;
+
+	if (disks && !find(disks, t->dir))
+		resolve_links(t);
+	change.node = t->node->id;
+	change.dir = t->dir;
+	for (size_t i = 0; i < json_array_size(disks); i++)
+		nr_used += field_is(json_array_get(disks, i), "state", "ok") ||
+			   field_is(json_array_get(disks, i), "state", "failed");
+	return disks && (nr_used < 2 || !field_is(find(disks, t->dir), "state", "ok") ||
+			 fit_prepare("disk", t->cli, &change));
+}
+
 static int change(struct target *t, const struct disk_args *a)
 {
 	const bool adds = !strcmp(a->subcommand, "add");
 	const enum disk_action removal = a->gives_up ? DISK_GIVE_UP : DISK_REMOVE;
-	json_auto_t *disks = set_dir(t, a->dir) ? ask(t, adds ? DISK_ADD : removal) : NULL;
+	json_auto_t *disks = set_dir(t, a->dir) && (adds || a->gives_up || may_remove(t)) ?
+				     ask(t, adds ? DISK_ADD : removal) :
+				     NULL;
 
 	if (!disks)
 		return 1;

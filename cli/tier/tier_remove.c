@@ -14,6 +14,7 @@
 #include "cli/lib/removal.h"
 #include "cli/lib/units.h"
 #include "cli/status/tiers.h"
+#include "cli/status/fit.h"
 #include "cli/tier/tier.h"
 #include "cli/tier/tier_input.h"
 #include "common/clock.h"
@@ -166,13 +167,21 @@ static int purge(const struct cli_node *n, const struct config_tier *t)
 	return 0;
 }
 
+static bool data_fits(const struct cli_node *n, const struct config_tier *t)
+{
+	FIT_CHANGE(change, n->config);
+
+	fit_change_apply(&change, CMD_tier_empty, &(struct cmd_tier_empty){ t->id });
+	return fit_prepare("tier", n, &change);
+}
+
 int tier_remove(struct cli_node *n, const struct tier_args *a)
 {
 	const struct config_tier *found = tier_find("tier", n->config, a->name);
 	struct config_tier t;
 	int r;
 
-	if (!found || !announce(n, found, a))
+	if (!found || !data_fits(n, found) || !announce(n, found, a))
 		return 1;
 	t = *found;
 	r = begin_removal(n, &t, a->force);

@@ -395,10 +395,9 @@ uint32_t object_client_choose(struct object_client *cl, const struct space_wish 
 	return space_choose_volume(&cl->space, config_of(cl), wish, now_ms(cl));
 }
 
-uint32_t object_client_choose_stripe(struct object_client *cl, const struct config_fs *fs,
-				     uint32_t size)
+uint32_t object_client_choose_stripe(struct object_client *cl, const struct stripe_wish *wish)
 {
-	return space_choose_stripe(&cl->space, config_of(cl), fs, size, now_ms(cl));
+	return space_choose_stripe(&cl->space, config_of(cl), wish, now_ms(cl));
 }
 
 void object_client_capacity(struct object_client *cl, const struct config_fs *fs,

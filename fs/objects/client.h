@@ -46,8 +46,7 @@ const struct config *object_client_config(const struct object_client *cl);
 void object_client_refresh(struct object_client *cl, const struct config_fs *fs, uint64_t age_ms);
 /* As in space.h. The first also keeps the figures fresh. */
 uint32_t object_client_choose(struct object_client *cl, const struct space_wish *wish);
-uint32_t object_client_choose_stripe(struct object_client *cl, const struct config_fs *fs,
-				     uint32_t size);
+uint32_t object_client_choose_stripe(struct object_client *cl, const struct stripe_wish *wish);
 void object_client_capacity(struct object_client *cl, const struct config_fs *fs,
 			    uint64_t *ret_total, uint64_t *ret_free);
 bool object_client_is_full(struct object_client *cl, const struct config_fs *fs);

@@ -25,6 +25,51 @@ uint64_t space_with_own(uint64_t volumes_free, const struct room_left *own)
 	return MAX(own->free, volumes_free + MIN(own->free, space_reserve(own->total)));
 }
 
+static double cost_of_code(uint32_t code)
+{
+	return (double)CODE_WIDTH(code) / CODE_K(code);
+}
+
+double space_cost_of_replicas(const struct config *c, const struct config_fs *fs)
+{
+	return (double)MAX(1, MIN(fs->copies, config_nr_stores(c)));
+}
+
+double space_cost(const struct config *c, const struct config_fs *fs)
+{
+	const uint32_t code = config_fs_code(c, fs);
+
+	return code ? cost_of_code(code) : space_cost_of_replicas(c, fs);
+}
+
+/* The data volume, or any slot of the stripe set. NULL for a tier. */
+static const struct config_fs *volume_at(const struct config *c, uint32_t place)
+{
+	for (size_t i = 0; place_is_stripe(place) && i < c->nr_fs; i++)
+		if (c->fs[i].stripe == place)
+			return &c->fs[i];
+	return config_fs_by_id(c, place);
+}
+
+double space_cost_at(const struct config *c, uint32_t place)
+{
+	const struct config_fs *volume = volume_at(c, place);
+
+	if (!volume)
+		return 0;
+	return volume->stripe ? cost_of_code(volume->storage[STORAGE_CODE]) :
+				space_cost_of_replicas(c, volume);
+}
+
+bool space_move_frees(const struct config *c, const struct config_fs *fs, uint32_t place,
+		      double cost)
+{
+	const enum disk_class wanted = config_fs_data_class(fs);
+
+	return space_cost_at(c, place) >= cost &&
+	       (!wanted || config_fs_class(volume_at(c, place)) == wanted);
+}
+
 void volume_space_release(struct volume_space *s)
 {
 	for (size_t i = 0; i < s->nr_nodes; i++) {
@@ -200,12 +245,33 @@ uint32_t space_choose_volume(struct volume_space *s, const struct config *c,
 	return best;
 }
 
-/* As cost_of(). Shards may use the reserve, because larger replicas go when they are stored. */
+/* What is known of the object that a stripe set is chosen for. */
+struct coding {
+	uint32_t size;
+	bool frees; /* It takes no more space afterwards. */
+	const struct config_fs *source; /* of volume_at(); NULL: it could lie on any node */
+};
+
+/*
+ * A shard may use the reserve if the object's old form goes from the same node. The others get a
+ * part of it, or disks that are all full could never begin.
+ */
+static uint64_t kept_from_shard(const struct config *c, const struct coding *o, uint32_t node,
+				const struct space_disk *d)
+{
+	if (!o->frees)
+		return MAX(ROOM_LOW, space_reserve(d->total));
+	if (!o->source || config_fs_occupies(c, o->source, node))
+		return ROOM_LOW;
+	return MAX(ROOM_LOW, space_reserve(d->total) / 4 * 3);
+}
+
+/* As cost_of(). */
 static double cost_of_stripe(const struct volume_space *s, const struct config *c,
-			     const struct stripe *set, uint32_t size, uint64_t now_ms)
+			     const struct stripe *set, const struct coding *o, uint64_t now_ms)
 {
 	const struct space_volume *known = BY_ID_FIND(s->volumes, s->nr_volumes, set->id);
-	const uint32_t len = howmany(size, set->k);
+	const uint32_t len = howmany(o->size, set->k);
 	double cost = 0;
 
 	if (config_stripe_faults(c, set) < (int)CODE_M(set->code) ||
@@ -215,7 +281,7 @@ static double cost_of_stripe(const struct volume_space *s, const struct config *
 		const struct config_fs *volume = set->slots[i];
 		const struct space_disk *d = disk_of(s, volume->id, volume->server);
 
-		if (!d || d->free < len + ROOM_LOW ||
+		if (!d || d->free < len + kept_from_shard(c, o, volume->server, d) ||
 		    !space_node_is_usable(s, c, volume->server, now_ms))
 			return 0;
 		cost += (8 + load_of(s, volume->server)) / (double)MAX(usable_bytes(d), len);
@@ -223,9 +289,25 @@ static double cost_of_stripe(const struct volume_space *s, const struct config *
 	return cost;
 }
 
-uint32_t space_choose_stripe(struct volume_space *s, const struct config *c,
-			     const struct config_fs *fs, uint32_t size, uint64_t now_ms)
+/* True: VOLUME is the first slot of a set that takes the objects of FS. */
+static bool load_stripe_of(const struct config *c, const struct config_fs *fs, uint32_t code,
+			   const struct config_fs *volume, struct stripe *ret_set)
 {
+	return !volume->slot && volume->storage[STORAGE_CODE] == code &&
+	       config_fs_class(volume) == config_fs_data_class(fs) &&
+	       config_stripe_load(c, volume->stripe, ret_set);
+}
+
+uint32_t space_choose_stripe(struct volume_space *s, const struct config *c,
+			     const struct stripe_wish *wish, uint64_t now_ms)
+{
+	const struct config_fs *fs = wish->fs;
+	const struct coding o = {
+		wish->size,
+		wish->from ? space_move_frees(c, fs, wish->from, space_cost(c, fs)) :
+			     space_cost(c, fs) <= space_cost_of_replicas(c, fs),
+		volume_at(c, wish->from),
+	};
 	const size_t first = (size_t)(next_random(s) * (double)c->nr_fs);
 	const uint32_t code = config_fs_code(c, fs);
 	double best_cost = 0;
@@ -236,11 +318,9 @@ uint32_t space_choose_stripe(struct volume_space *s, const struct config *c,
 		struct stripe set;
 		double cost;
 
-		if (volume->slot || volume->storage[STORAGE_CODE] != code ||
-		    config_fs_class(volume) != config_fs_data_class(fs) ||
-		    !config_stripe_load(c, volume->stripe, &set))
+		if (!load_stripe_of(c, fs, code, volume, &set))
 			continue;
-		cost = cost_of_stripe(s, c, &set, size, now_ms) * (4 + next_random(s));
+		cost = cost_of_stripe(s, c, &set, &o, now_ms) * (4 + next_random(s));
 		if (cost > 0 && (!nr++ || cost < best_cost)) {
 			best = set.id;
 			best_cost = cost;

@@ -45,10 +45,25 @@ struct space_wish {
 			     */
 };
 
+/* For an object that is to be coded. */
+struct stripe_wish {
+	const struct config_fs *fs;
+	uint32_t size;
+	uint32_t from; /* its place; 0: could any object be coded? */
+};
+
 /* Objects leave so much of a disk to the filesystems' own replicas. */
 uint64_t space_reserve(uint64_t total);
 /* What a filesystem can still take in all. Its OWN replicas share their disks with the volumes. */
 uint64_t space_with_own(uint64_t volumes_free, const struct room_left *own);
+
+/* The bytes on disks for each byte of an object: of a new one, of a quiet one, and at PLACE. */
+double space_cost_of_replicas(const struct config *c, const struct config_fs *fs);
+double space_cost(const struct config *c, const struct config_fs *fs);
+double space_cost_at(const struct config *c, uint32_t place);
+/* Does an object of FS free as much at PLACE as it then takes, at COST, on that class of disks? */
+bool space_move_frees(const struct config *c, const struct config_fs *fs, uint32_t place,
+		      double cost);
 
 static inline bool space_is_volume_of(const struct config_fs *volume, const struct config_fs *fs)
 {
@@ -73,7 +88,7 @@ uint32_t space_choose_volume(struct volume_space *s, const struct config *c,
 			     const struct space_wish *wish, uint64_t now_ms);
 /* The stripe set for an object of FS; 0: none has all its slots ready, and room. */
 uint32_t space_choose_stripe(struct volume_space *s, const struct config *c,
-			     const struct config_fs *fs, uint32_t size, uint64_t now_ms);
+			     const struct stripe_wish *wish, uint64_t now_ms);
 /* The member to read from, without those in the bits of TRIED. Returns its index, or -1. */
 int space_choose_replica(struct volume_space *s, const struct config *c,
 			 const struct config_fs *volume, uint32_t self, uint32_t tried,

@@ -132,9 +132,10 @@ must_fail "No space" on node3 dd if=/dev/zero of=/cluster/crowd/filler bs=1M cou
 must_contain "$(on node3 ls /cluster/three/.snapshots)" "$snapshots"
 
 step "a replica that fits nowhere keeps its disk"
-must_fail "no other disk has space for crowd" on node2 cfs disk remove /run/a
+must_fail "nothing was changed, because filesystem crowd would need" on node2 cfs disk remove /run/a
+has_state node2 /run/a ok || fail "the removal has begun"
 on node3 cfs fs destroy crowd --force --yes
-eventually 60 "the removal ends by itself" has_state node2 /run/a ""
+eventually 60 "the disk can be removed" on node2 cfs disk remove /run/a
 
 step "a replica that a full disk has left behind gets the new disk"
 on node3 sh -c 'cat /dev/zero >/var/lib/cfs/filler; truncate -s -8M /var/lib/cfs/filler' 2>/dev/null
@@ -149,10 +150,12 @@ on node3 cfs fs create free --at /cluster/free --copies 1 >/dev/null
 on node3 cfs fs move free node3
 eventually 60 "only node3 has it" has_in_sync free node3
 on node3 sh -ec 'mkdir /tmp/free; echo text | tee /tmp/free/f >/cluster/free/f'
-on node3 cfs disk remove /run/a --no-wait
-eventually 120 "it has left node3" is_on node3 free ""
+on node3 sh -ec 'head -c 150M /dev/zero | tee /tmp/free/large >/cluster/free/large; cfs sync'
+add_disk node2 b 1G
+must_fail "nothing was changed" on node3 cfs disk remove /run/a
 on node3 rm /var/lib/cfs/filler
-eventually 120 "the removal ends by itself" has_state node3 /run/a ""
+eventually 120 "the disk can be removed" on node3 cfs disk remove /run/a
+is_on node3 free "" || fail "it has not left node3"
 eventually 120 "the cluster is healthy" is_healthy
 must_equal_twins three free
 

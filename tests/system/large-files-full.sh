@@ -67,9 +67,15 @@ large node5 read /cluster/file $size
 eventually 120 "the cluster is healthy" is_healthy
 
 step "data that cannot move is a problem"
-on node1 cfs fs set root spread=off --no-wait
+must_fail "nothing was changed" on node1 cfs fs set root spread=off --no-wait
+on node1 truncate -s 150M /cluster/file
+eventually 120 "the rest would fit" on node1 cfs fs set root spread=off rate=1M --no-wait
+for node in "${nodes[@]}"; do
+	on "$node" sh -c 'fallocate -l $(($(df -m --output=avail /var/lib/cfs | tail -n 1) - 35))M /var/lib/cfs/filler'
+done
 is_stuck() { [[ $(on node1 cfs status --check || true) == *"root cannot bring data back"*"add a disk"* ]]; }
 eventually 120 "the status tells of it" is_stuck
+for node in "${nodes[@]}"; do on "$node" rm /var/lib/cfs/filler; done
 on node1 rm /cluster/file
 eventually 120 "the cluster is healthy" is_healthy
 

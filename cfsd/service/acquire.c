@@ -241,7 +241,7 @@ static bool acquire_room(struct request *r, struct op_env *env)
 		return refused(r, s);
 	if (s == -ENOSPC && orphans_are_leaving(v->serving->orphans, UINT64_MAX) && request_is_patient(r))
 		return waits(r, WAIT_ROOM);
-	if (s == -ENOSPC && snapshot_makes_room(v, env->room.taken))
+	if (s == -ENOSPC && snapshot_makes_room(r, env->room.taken))
 		return waits(r, WAIT_ROOM);
 	way = s == -ENOSPC ? room_io_make_way(v, env->room.taken) : 0;
 	if (s == -EIO && heal_is_coming(r))

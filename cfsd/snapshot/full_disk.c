@@ -8,11 +8,14 @@
 #include "cfsd/volume/free.h"
 #include "cfsd/volume/room_io.h"
 #include "fs/objects/client.h"
+#include "fs/snapshot/freed_space.h"
 #include "fs/snapshot/schedule.h"
 #include "wire/snapshot.h"
 
 enum {
+	NOTICED_MS = 2500, /* until the objects of a removed snapshot count as garbage */
 	FREEING_MS = 10000, /* for the store to free one snapshot's data, before the next goes */
+	WORTH_BYTES = 1 << 20,
 	ANSWER_MS = 2000,
 	ASK_AGAIN_MS = 200, /* while space is coming */
 	GIVE_UP_MS = 3000, /* when none is, writes fail at once for so long */
@@ -25,14 +28,27 @@ bool snapshot_is_freeing(const struct volume *v)
 
 	if (now < s->retry_at_ms)
 		return false;
-	return snapshot_first_removed(s->table) ||
-	       (s->removed_ms && now < s->removed_ms + FREEING_MS && free_is_under_way(v));
+	if (snapshot_first_removed(s->table))
+		return true;
+	return s->removed_ms && now < s->removed_ms + FREEING_MS &&
+	       (free_is_under_way(v) ||
+		(v->serving->objects.has_maps && now < s->removed_ms + NOTICED_MS));
+}
+
+/* The oldest scheduled one, unless the snapshots from it on keep next to nothing. */
+static const struct snapshot *first_to_go(const struct volume *v)
+{
+	const struct snapshot *oldest = snapshot_schedule_oldest(v->serving->snapshots.table);
+
+	return oldest && freed_space_may_reach(store_view(v->store), oldest->id, WORTH_BYTES) ?
+		       oldest :
+		       NULL;
 }
 
 int snapshot_remove_oldest(struct volume *v)
 {
 	const struct snapshot_service *s = &v->serving->snapshots;
-	const struct snapshot *oldest = snapshot_schedule_oldest(s->table);
+	const struct snapshot *oldest = first_to_go(v);
 
 	if (snapshot_is_freeing(v))
 		return 0;
@@ -50,6 +66,8 @@ bool snapshot_may_free_disk(struct volume *v, uint32_t node, uint32_t disk)
 	const struct config *c = v->svc->config;
 	const struct config_fs *fs = config_fs_by_id(c, v->fs);
 
+	if (!first_to_go(v))
+		return false;
 	if (room_io_disk_of(v, node) == disk)
 		return true;
 	if (!fs || !data_account_on_node(&v->serving->objects.usage.account, c, node))
@@ -110,7 +128,8 @@ static void remove_oldest_found(struct volume *v)
 {
 	struct space_search *s = search_of(v);
 
-	consider(s, v->fs, v->serving->snapshots.table);
+	if (v->serves && first_to_go(v))
+		consider(s, v->fs, v->serving->snapshots.table);
 	if (s->is_freeing || !s->oldest_fs || !v->serves)
 		end_search(v, s->is_freeing);
 	else if (!ask(v, s->oldest_fs, SNAPSHOT_REMOVE_OLDEST,
@@ -124,11 +143,11 @@ static void on_table(struct volume *v, const struct errand *e, int status, const
 	struct space_search *s = search_of(v);
 	struct snapshot_table table;
 
+	/* What a removed snapshot had counts as being elsewhere before it is free. */
+	s->is_freeing |= !status && rep->flags & SNAPSHOT_IS_FREEING;
 	if (!status && !(rep->flags & SNAPSHOT_IS_ELSEWHERE) &&
-	    !snapshot_table_decode(rep->table, &table)) {
+	    !snapshot_table_decode(rep->table, &table))
 		consider(s, (uint32_t)e->number, &table);
-		s->is_freeing |= rep->flags & SNAPSHOT_IS_FREEING;
-	}
 	if (!--s->nr_calls)
 		remove_oldest_found(v);
 }
@@ -146,12 +165,17 @@ static void begin_search(struct volume *v)
 }
 
 /* A huge fallocate(2) says nothing of how full the disk is, and must not cost the snapshots. */
-bool snapshot_makes_room(struct volume *v, uint64_t bytes)
+bool snapshot_makes_room(struct request *r, uint64_t bytes)
 {
+	struct volume *v = r->v;
 	const struct space_search *s = search_of(v);
 
 	if (bytes > (uint64_t)2 * CHANGE_BYTES_MAX || v->svc->config->level < SNAPSHOT_LEVEL)
 		return false;
+	/* The space may come free on other disks, and the mover then needs time to use it. */
+	if (v->serving->objects.is_spreading &&
+	    (snapshot_is_freeing(v) || (s->is_freeing && volume_now_ms(v) < s->next_ms)))
+		r->no_room_ms = 0;
 	if (s->nr_calls || snapshot_is_freeing(v))
 		return true;
 	if (volume_now_ms(v) >= s->next_ms)

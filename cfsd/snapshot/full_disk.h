@@ -7,10 +7,10 @@
 #ifndef CFS_CFSD_SNAPSHOT_FULL_DISK_H
 #define CFS_CFSD_SNAPSHOT_FULL_DISK_H
 
-#include "cfsd/volume/volume.h"
+#include "cfsd/volume/request.h"
 
 /* BYTES do not fit on the disk. True: a snapshot may make room, so the request should wait. */
-bool snapshot_makes_room(struct volume *v, uint64_t bytes);
+bool snapshot_makes_room(struct request *r, uint64_t bytes);
 /* Is the space of a removed snapshot about to come back? */
 bool snapshot_is_freeing(const struct volume *v);
 /* Removes the oldest scheduled snapshot, unless one is being freed. -ENOENT: none may go. */

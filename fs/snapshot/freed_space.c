@@ -98,6 +98,32 @@ bool freed_space_is_step_over(const struct freed_space *f)
 	return f->file || f->nr_rows >= ROWS_PER_STEP;
 }
 
+/* A version of an inode stands for a whole file if that was removed, and is hidden now. */
+static uint64_t most_kept_by(const struct fs_view *live, const struct meta_key *key)
+{
+	struct inode in;
+	uint64_t ino;
+
+	if (key->b[0] == META_SAVED_BLOCKS)
+		return (uint64_t)ROW_BLOCKS * BLOCK_SIZE;
+	if (meta_key_number(key->b, key->len, META_INODE, &ino) &&
+	    !inode_load_stored(live, ino, &in) && in.flags & INODE_HIDDEN)
+		return BLOCK_SIZE + in.size;
+	return BLOCK_SIZE;
+}
+
+bool freed_space_may_reach(const struct fs_view *live, uint32_t id, uint64_t bytes)
+{
+	const struct meta_key first = version_index_prefix(id);
+	VIEW_SCAN(s, live, &first, VIEW_SAME_KIND);
+	struct meta_key key;
+	uint64_t sum = 0;
+
+	while (sum < bytes && view_next(&s))
+		sum += version_index_parse(&s.at, &key) ? most_kept_by(live, &key) : BLOCK_SIZE;
+	return sum >= bytes || s.err;
+}
+
 /* ---- in the command ---- */
 
 struct shared_object {

@@ -25,6 +25,9 @@ int freed_space_add_file(struct freed_space *f, uint64_t ino, uint64_t bytes);
 int freed_space_continue(struct freed_space *f);
 bool freed_space_is_step_over(const struct freed_space *f);
 
+/* False: the snapshots from ID on certainly keep less than BYTES. It reads BYTES / 4096 keys. */
+bool freed_space_may_reach(const struct fs_view *live, uint32_t id, uint64_t bytes);
+
 /* In the command. NULL at first. */
 struct shared_object;
 /* A callback of fs_call_query(). OBJECTS is a struct shared_object **. */

@@ -31,3 +31,7 @@ kept=$(scheduled | tail -n 1)
 step "a writer on the other node needs that space"
 on node2 dd if=/dev/zero of=/cluster/new/file bs=1M count=$(($(free_mib /cluster/new) + 50)) conv=fsync status=none
 must_be "the oldest snapshot" "$(scheduled | sed -n 1p)" "$kept"
+
+step "a snapshot that keeps nothing stays"
+must_fail "No space left" on node2 dd if=/dev/zero of=/cluster/new/rest bs=1M count=400 conv=fsync
+must_be "the oldest snapshot" "$(scheduled | sed -n 1p)" "$kept"

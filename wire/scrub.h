@@ -18,7 +18,11 @@
  *   objects_checked  false while a SCRUB_CHECK_OBJECTS runs, and true afterwards; missing if this
  *                server has not got one
  *
- * A server of 0.2.0 leaves the last five out.
+ * A server of 0.2.0 leaves the last five out. One of 0.4.0 leaves these out too:
+ *
+ *   space        the bytes `used` and `available`, as df shows them; missing for a data volume
+ *   removed_for_space  missing, or the `name` and `time` of a snapshot that a full disk has
+ *                removed within a day
  *
  * A report has `started` and `ended` (seconds since 1970; 0 while it runs), `automatic`, the
  * counters of SCRUB_COUNTERS, and `inodes`: the first files with blocks that are wrong or

@@ -206,18 +206,14 @@ static uint64_t once_coded(const struct config *c, const struct config_fs *fs, u
 		   bytes / CODE_WIDTH(code) * CODE_K(code) * MIN(fs->copies, config_nr_stores(c)));
 }
 
-void spreading_prepare(struct request *r, struct op_env *env)
+static void add_space(struct volume *v, bool tells_space, struct op_env *env)
 {
-	struct volume *v = r->v;
 	const struct config_fs *fs = v->serving->objects.is_spreading ? job_settings(v) : NULL;
 
-	v->serving->view.has_maps = v->serving->objects.has_maps;
-	r->fetched.is_for_user = true;
-	fetch_attach(v, &r->fetched, &v->serving->view);
 	if (!fs)
 		return;
 	object_client_capacity(v->svc->objects, fs, &env->spread.total, &env->spread.free);
-	if (r->needs.tells_space) {
+	if (tells_space) {
 		env->spread.total = once_coded(v->svc->config, fs, env->spread.total);
 		env->spread.free = once_coded(v->svc->config, fs, env->spread.free);
 	}
@@ -226,6 +222,29 @@ void spreading_prepare(struct request *r, struct op_env *env)
 		env->spread.total =
 			MAX(env->spread.total,
 			    env->spread.free + v->serving->objects.usage.account.volumes.bytes);
+}
+
+void spreading_prepare(struct request *r, struct op_env *env)
+{
+	struct volume *v = r->v;
+
+	v->serving->view.has_maps = v->serving->objects.has_maps;
+	r->fetched.is_for_user = true;
+	fetch_attach(v, &r->fetched, &v->serving->view);
+	add_space(v, r->needs.tells_space, env);
+}
+
+json_t *spreading_space_json(struct volume *v)
+{
+	struct op_env env = commit_env(v);
+	struct msg_statfs_rep st = { 0 };
+
+	add_space(v, true, &env);
+	if (repl_config(v->repl)->is_data ||
+	    op_execute(&env, MSG_statfs, &(struct msg_statfs_req){ .ino = 0 }, &st, NULL) < 0)
+		return NULL;
+	return json_pack("{sI sI}", "used", (json_int_t)(st.blocks - st.bfree) * st.bsize,
+			 "available", (json_int_t)st.bavail * st.bsize);
 }
 
 void spreading_warn_unreserved(struct request *r)

@@ -4,6 +4,7 @@
 #define CFS_CFSD_OBJECTS_SPREADING_H
 
 #include "cfsd/volume/request.h"
+#include "common/encoding/json.h"
 #include "fs/ops/op.h"
 
 /* When serving begins, and when it has ended. */
@@ -16,6 +17,8 @@ bool spreading_is_busy(const struct volume *v);
 /* Lets the operation of R read objects and see the data volumes' space. ENV is from commit_env().
  */
 void spreading_prepare(struct request *r, struct op_env *env);
+/* The bytes "used" and "available", as df shows them. NULL for a data volume. */
+json_t *spreading_space_json(struct volume *v);
 /* R is a fallocate that has set `reserves_nothing`. */
 void spreading_warn_unreserved(struct request *r);
 /* The messages spread_stat and object_space. */

@@ -826,7 +826,8 @@ static json_t *snapshots_json(const struct snapshot_service *state, const char *
 }
 
 /* The reply of wire/scrub.h, to be freed; NULL: there is no memory. */
-static char *describe(struct volume *v, const struct scrub *sc, const char *schedule_problem)
+static char *describe(struct volume *v, const struct scrub *sc, const char *schedule_problem,
+		      json_t *more)
 {
 	json_t *object = scrub_state_json(&sc->state, v->bytes);
 	char *text;
@@ -841,12 +842,13 @@ static char *describe(struct volume *v, const struct scrub *sc, const char *sche
 	if (v->serving->snapshots.table)
 		json_object_set_new(object, "snapshots",
 				    snapshots_json(&v->serving->snapshots, schedule_problem));
+	json_object_update(object, more);
 	text = json_dumps(object, JSON_COMPACT);
 	json_decref(object);
 	return text;
 }
 
-void scrub_control(struct request *r, const char *schedule_problem)
+void scrub_control(struct request *r, const char *schedule_problem, json_t *more)
 {
 	const struct msg_scrub_control_req *m = r->msg;
 	struct msg_scrub_control_rep *rep = r->rep;
@@ -854,7 +856,7 @@ void scrub_control(struct request *r, const char *schedule_problem)
 	int status = !sc ? -ENOMEM : m->value > INT64_MAX ? -EINVAL : carry_out(r->v, sc, m);
 
 	if (!status) {
-		r->text = describe(r->v, sc, schedule_problem);
+		r->text = describe(r->v, sc, schedule_problem, more);
 		status = r->text ? 0 : -ENOMEM;
 	}
 	if (!status)

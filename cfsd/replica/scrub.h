@@ -8,9 +8,13 @@
 #define CFS_CFSD_SCRUB_H
 
 #include "cfsd/volume/request.h"
+#include "common/encoding/json.h"
 
-/* Runs the request scrub_control. SCHEDULE_PROBLEM is for the reply (wire/scrub.h), or NULL. */
-void scrub_control(struct request *r, const char *schedule_problem);
+/*
+ * Runs the request scrub_control. SCHEDULE_PROBLEM and the fields of MORE are for the reply
+ * (wire/scrub.h). Both may be NULL.
+ */
+void scrub_control(struct request *r, const char *schedule_problem, json_t *more);
 void scrub_tick(struct volume *v);
 /* Begins one for removal_check.h, or hurries the one that has to end first. */
 void scrub_before_removal(struct volume *v);

@@ -37,6 +37,7 @@
 #include "cfsd/clients/tenure_io.h"
 #include "cfsd/service/wish.h"
 #include "cfsd/snapshot/control.h"
+#include "cfsd/snapshot/full_disk.h"
 #include "cfsd/snapshot/upkeep.h"
 #include "common/by_id.h"
 #include "common/log.h"
@@ -45,7 +46,9 @@ enum { FILE_OPS = 2 /* page of messages.def */, LEAVE_LOOK_MS = 20 };
 
 static void run_scrub_control(struct request *r)
 {
-	scrub_control(r, snapshot_schedule_problem(r->v));
+	json_auto_t *more = json_pack("{so* so*}", "space", spreading_space_json(r->v), "removed_for_space", snapshot_removal_json(r->v));
+
+	scrub_control(r, snapshot_schedule_problem(r->v), more);
 }
 
 /* Each begins with the number of its filesystem. Every other message of the page FILE_OPS is a row of ops.def. */

@@ -2,11 +2,14 @@
 #include "cfsd/snapshot/full_disk.h"
 
 #include <errno.h>
+#include <string.h>
 
 #include "cfsd/quota/peers.h"
 #include "cfsd/snapshot/table_io.h"
 #include "cfsd/volume/free.h"
 #include "cfsd/volume/room_io.h"
+#include "common/bytes.h"
+#include "common/nsec.h"
 #include "fs/objects/client.h"
 #include "fs/snapshot/freed_space.h"
 #include "fs/snapshot/schedule.h"
@@ -19,7 +22,10 @@ enum {
 	ANSWER_MS = 2000,
 	ASK_AGAIN_MS = 200, /* while space is coming */
 	GIVE_UP_MS = 3000, /* when none is, writes fail at once for so long */
+	TOLD_S = 86400, /* The status tells of a removal for so long. */
 };
+
+#define KEY_LAST_REMOVAL KEY_SYSTEM("removed_for_space")
 
 bool snapshot_is_freeing(const struct volume *v)
 {
@@ -45,6 +51,32 @@ static const struct snapshot *first_to_go(const struct volume *v)
 		       NULL;
 }
 
+/* The note goes into the record of the removal. */
+static int remove_for_space(struct volume *v, const struct snapshot *s)
+{
+	uint8_t val[sizeof(uint64_t) + sizeof(s->name)];
+	const size_t len = strlen(s->name);
+	int r;
+
+	put_le64(val, nsec_now() / NSEC_PER_SEC);
+	memcpy(val + sizeof(uint64_t), s->name, len);
+	r = batch_put_key(&v->txn.meta, KEY_LAST_REMOVAL, val, sizeof(uint64_t) + len) ?:
+		    table_io_remove(v, s, "the disk is full");
+	txn_clear(&v->txn);
+	return r;
+}
+
+json_t *snapshot_removal_json(const struct volume *v)
+{
+	VIEW_VALUE(val);
+
+	if (view_get(store_view(v->store), KEY_LAST_REMOVAL, &val) < 0 || val.len <= sizeof(uint64_t) ||
+	    nsec_now() / NSEC_PER_SEC - get_le64(val.p) >= TOLD_S)
+		return NULL;
+	return json_pack("{sI ss%}", "time", (json_int_t)get_le64(val.p), "name",
+			 (const char *)val.p + sizeof(uint64_t), val.len - sizeof(uint64_t));
+}
+
 int snapshot_remove_oldest(struct volume *v)
 {
 	const struct snapshot_service *s = &v->serving->snapshots;
@@ -54,7 +86,7 @@ int snapshot_remove_oldest(struct volume *v)
 		return 0;
 	if (!oldest || volume_now_ms(v) < s->retry_at_ms)
 		return -ENOENT;
-	return table_io_remove(v, oldest, "the disk is full");
+	return remove_for_space(v, oldest);
 }
 
 /*

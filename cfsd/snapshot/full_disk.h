@@ -8,6 +8,7 @@
 #define CFS_CFSD_SNAPSHOT_FULL_DISK_H
 
 #include "cfsd/volume/request.h"
+#include "common/encoding/json.h"
 
 /* BYTES do not fit on the disk. True: a snapshot may make room, so the request should wait. */
 bool snapshot_makes_room(struct request *r, uint64_t bytes);
@@ -15,6 +16,8 @@ bool snapshot_makes_room(struct request *r, uint64_t bytes);
 bool snapshot_is_freeing(const struct volume *v);
 /* Removes the oldest scheduled snapshot, unless one is being freed. -ENOENT: none may go. */
 int snapshot_remove_oldest(struct volume *v);
+/* The "name" and "time" of the last such removal, if it was within a day; or NULL. */
+json_t *snapshot_removal_json(const struct volume *v);
 /* Can removing a snapshot of this filesystem free space on that full disk of NODE? */
 bool snapshot_may_free_disk(struct volume *v, uint32_t node, uint32_t disk);
 

@@ -72,6 +72,19 @@ static void parse_conflicts(const json_t *object, struct integrity *it)
 	}
 }
 
+static void parse_space(const json_t *state, struct integrity *it)
+{
+	const json_t *space = json_object_get(state, "space");
+	const json_t *removed = json_object_get(state, "removed_for_space");
+
+	it->space.is_known = get_number(json_object_get(space, "used"), &it->space.used) &&
+			     get_number(json_object_get(space, "available"), &it->space.available);
+	it->removed_for_space.time_s = 0;
+	get_number(json_object_get(removed, "time"), &it->removed_for_space.time_s);
+	snprintf(it->removed_for_space.name, sizeof(it->removed_for_space.name), "%s",
+		 json_string_value(json_object_get(removed, "name")) ?: "");
+}
+
 int integrity_parse(struct integrity *it, const char *text, size_t len)
 {
 	json_t *state = json_loadb(text, len, 0, NULL);
@@ -90,6 +103,7 @@ int integrity_parse(struct integrity *it, const char *text, size_t len)
 	snprintf(new.snapshots.problem, sizeof(new.snapshots.problem), "%s",
 		 json_string_value(json_object_get(snapshots, "problem")) ?: "");
 	parse_conflicts(json_object_get(state, "conflicts"), &new);
+	parse_space(state, &new);
 	new.is_checking_objects = json_is_false(json_object_get(state, "objects_checked"));
 	new.has_checked_objects = json_is_true(json_object_get(state, "objects_checked"));
 	new.is_unreadable = json_is_true(json_object_get(state, "unreadable"));
@@ -399,5 +413,10 @@ void integrity_add_json(const struct integrity *it, json_t *object)
 	json_object_set_new(object, "conflicts", it->err ? json_null() : conflicts_json(it));
 	json_object_set_new(object, "scrub", scrub);
 	json_object_set_new(object, "snapshots", it->err ? json_null() : snapshots_json(it));
+	json_object_set_new(object, "space",
+			    it->err || !it->space.is_known ?
+				    json_null() :
+				    json_pack("{sI sI}", "used", (json_int_t)it->space.used,
+					      "available", (json_int_t)it->space.available));
 	json_object_set_new(object, "replicas", replicas);
 }

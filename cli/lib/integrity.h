@@ -75,6 +75,14 @@ struct integrity {
 		uint64_t count;
 		char paths[8192]; /* the first ones, escaped, each with a newline */
 	} conflicts;
+	struct {
+		uint64_t time_s; /* 0: no snapshot was removed for space within a day */
+		char name[64];
+	} removed_for_space;
+	struct {
+		bool is_known;
+		uint64_t used, available; /* as df shows them to an ordinary user */
+	} space;
 	bool is_checking_objects, has_checked_objects; /* for SCRUB_CHECK_OBJECTS */
 	bool is_unreadable; /* a part of the server's replica */
 	bool has_failed_sync; /* so every fsync fails */
@@ -90,7 +98,7 @@ int integrity_ask(const struct cli_node *n, const struct config *c, const int *n
 		  struct integrity *list, size_t nr);
 /* Takes the reply to scrub_control. 0 or -EBADMSG. */
 int integrity_parse(struct integrity *it, const char *text, size_t len);
-/* Adds the fields "damaged", "loss", "conflicts", "scrub", "snapshots" and "replicas". */
+/* Adds the fields "damaged", "loss", "conflicts", "scrub", "snapshots", "space" and "replicas". */
 void integrity_add_json(const struct integrity *it, json_t *object);
 /* Completes "NODE ...": "is down". */
 const char *integrity_err_text(int err);

@@ -302,6 +302,8 @@ enum scrub_metric {
 	NEWEST_SNAPSHOT,
 	SCHEDULE_STOPPED,
 	READ_ONLY,
+	DF_USED,
+	DF_AVAILABLE,
 	INTERVAL,
 	RUNNING,
 	READ_BYTES,
@@ -326,6 +328,8 @@ static const char *const scrub_metrics[][2] = {
 			       "1 if the schedule cannot take a snapshot that is due." },
 	[READ_ONLY] = { "cfs_filesystem_read_only",
 			"1 during a rollback or a receive, and after a receive." },
+	[DF_USED] = { "cfs_filesystem_space_used_bytes", "The used space, as df shows it." },
+	[DF_AVAILABLE] = { "cfs_filesystem_space_available_bytes", "What users can still write." },
 	[INTERVAL] = { "cfs_scrub_interval_seconds", "Time between automatic scrubs; 0: off." },
 	[RUNNING] = { "cfs_scrub_running", "1 if a scrub is running." },
 	[READ_BYTES] = { "cfs_scrub_running_read_bytes",
@@ -356,6 +360,8 @@ static int64_t scrub_value(const struct integrity *it, enum scrub_metric metric)
 		[NEWEST_SNAPSHOT] = it->snapshots.newest_s,
 		[SCHEDULE_STOPPED] = *it->snapshots.problem != 0,
 		[READ_ONLY] = it->snapshots.mode != 0,
+		[DF_USED] = it->space.used,
+		[DF_AVAILABLE] = it->space.available,
 		[INTERVAL] = it->interval_s,
 		[RUNNING] = it->running.started_s != 0,
 		[READ_BYTES] = it->running.bytes,
@@ -374,6 +380,7 @@ static int64_t scrub_value(const struct integrity *it, enum scrub_metric metric)
 		return 1;
 	if (!it->fs || it->err || (metric == READ_BYTES && !it->running.started_s) ||
 	    (metric == NEWEST_SNAPSHOT && !it->snapshots.count) ||
+	    ((metric == DF_USED || metric == DF_AVAILABLE) && !it->space.is_known) ||
 	    (metric >= LAST_END && !last->started_s))
 		return -1;
 	return (int64_t)values[metric];

@@ -110,6 +110,16 @@ groups:
           summary: "The disk of {{ $labels.node }} is over 90 % full"
           description: Enlarge the disk, delete files in /cluster, or run cfs fs balance.
 
+      - alert: CfsFilesystemFilling
+        expr: >
+          max by (cluster, filesystem) (cfs_filesystem_space_used_bytes
+            / (cfs_filesystem_space_used_bytes + cfs_filesystem_space_available_bytes)) > 0.9
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The filesystem {{ $labels.filesystem }} is over 90 % full"
+          description: Delete files or snapshots, or add a disk or a node.
+
       - alert: CfsQuotaFilling
         expr: >
           max by (cluster, filesystem, type, id)

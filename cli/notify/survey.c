@@ -65,6 +65,29 @@ static void survey_fs(const struct status *s, size_t index, json_t *problems, st
 						     fs->name)));
 }
 
+/* Disks and the filesystems on them fill together, and that is one alert. */
+static void survey_warnings(const struct status *s, json_t *problems)
+{
+	json_t *first = NULL, *problem;
+	size_t i;
+
+	json_array_foreach(problems, i, problem)
+		if (!first && field_is(problem, "kind", "disk_filling") &&
+		    !*field_text(problem, "cause"))
+			first = problem;
+	json_array_foreach(s->warnings, i, problem) {
+		json_t *copy = json_copy(problem);
+
+		json_array_append_new(problems, copy);
+		if (field_is(copy, "kind", "snapshot_removed"))
+			json_object_set_new(copy, "at_once", json_true());
+		else if (first && !*field_text(copy, "cause"))
+			json_object_set(copy, "cause", json_object_get(first, "id"));
+		else if (!*field_text(copy, "cause"))
+			first = copy;
+	}
+}
+
 /* Only the end of its next run shows whether a scheduled job works again. */
 static void survey_jobs(const struct status *s, struct survey *survey)
 {
@@ -134,6 +157,7 @@ void survey_cluster(const struct status *s, struct survey *ret_survey)
 		survey_node(s, i, problems, ret_survey);
 	for (size_t i = 0; i < s->config->nr_fs; i++)
 		survey_fs(s, i, problems, ret_survey);
+	survey_warnings(s, problems);
 	ret_survey->groups = group_by_cause(problems);
 	survey_jobs(s, ret_survey);
 }

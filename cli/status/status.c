@@ -270,5 +270,6 @@ void status_free_p(struct status **slot)
 	json_decref(s->tier_problems);
 	data_reports_release(&s->data);
 	json_decref(s->problems);
+	json_decref(s->warnings);
 	free(s);
 }

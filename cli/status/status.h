@@ -52,6 +52,7 @@ struct status {
 	struct node_latencies *latencies; /* for each node; NULL before status_ask_latencies() */
 	enum status_verdict verdict;
 	json_t *problems; /* the objects that cfs-status(1) describes; the worst come first */
+	json_t *warnings; /* the same, for what leaves the cluster healthy */
 };
 
 /* status.c. Asks the cluster and judges it. NULL after saying why on stderr ("cfs VERB: ..."). */
@@ -71,7 +72,7 @@ bool status_node_is_up(const struct status *s, size_t node);
 const char *status_node_state(const struct status *s, size_t node);
 /* Needs a quorum. */
 bool status_fs_is_served(const struct status *s, size_t fs);
-/* Sets verdict and problems. */
+/* Sets verdict, problems and warnings. */
 void status_judge(struct status *s);
 const char *status_verdict_name(enum status_verdict verdict);
 

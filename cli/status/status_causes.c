@@ -138,6 +138,13 @@ static json_t *cause_of_missing(const struct search *x, const json_t *problem)
 		       find(x, "loss", STATUS_ALL_VOLUMES);
 }
 
+/* Filesystems share the disks, so they fill together. */
+static json_t *cause_of_fullness(const struct search *x, const json_t *problem)
+{
+	(void)problem;
+	return find_any(x, "disk_full") ?: find_any(x, "filesystem_full");
+}
+
 static json_t *cause_of_spreading(const struct search *x, const json_t *problem)
 {
 	const struct config *c = x->s->config;
@@ -146,7 +153,7 @@ static json_t *cause_of_spreading(const struct search *x, const json_t *problem)
 	const int error = x->s->data.v[fs - c->fs].move_error;
 
 	if (error == ENOSPC)
-		return find_any(x, "disk_full");
+		return cause_of_fullness(x, problem);
 	return (tier ? find(x, "tier", tier->name) : NULL) ?: find(x, "missing", fs->name);
 }
 
@@ -184,7 +191,7 @@ static json_t *cause_of(const struct search *x, const json_t *problem)
 		{ "unreachable", cause_of_link },    { "drift", cause_of_drift },
 		{ "damage", cause_of_damage },	     { "missing", cause_of_missing },
 		{ "spreading", cause_of_spreading }, { "snapshot_schedule", cause_of_schedule },
-		{ "job_down", cause_of_job },
+		{ "job_down", cause_of_job },	     { "filesystem_full", cause_of_fullness },
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(rules); i++)
@@ -227,4 +234,9 @@ void status_find_causes(struct status *s)
 		if (problem_is_worse(problem, root) && field_is(root, "kind", "node_down"))
 			json_object_set(root, "remedy", json_object_get(problem, "remedy"));
 	}
+	json_array_foreach(s->warnings, i, problem)
+		if (field_is(problem, "kind", "filesystem_filling") &&
+		    cause_of_fullness(&x, problem))
+			json_object_set(problem, "cause",
+					json_object_get(cause_of_fullness(&x, problem), "id"));
 }

@@ -10,8 +10,11 @@
 #include "cli/status/disks.h"
 #include "cli/status/status.h"
 #include "cluster/config/config_spread.h"
+#include "common/disk/filling.h"
+#include "fs/quota/room.h"
 #include "wire/disks.h"
 
+#define MAKE_SPACE "Delete files or snapshots, or add a disk or a node."
 #define READ_SERVER_LOG "Read the log of cfsd on the server."
 
 bool status_node_is_up(const struct status *s, size_t node)
@@ -56,7 +59,7 @@ static json_t *id_of(const char *kind, const struct subject *about)
 			    about->detail ? ":" : "", about->detail ?: "");
 }
 
-/* Takes REMEDY, which is whole sentences. */
+/* Takes REMEDY, which is whole sentences. STATUS_HEALTHY makes it a warning. */
 __attribute__((format(printf, 6, 7))) static void report(struct status *s,
 							 enum status_verdict severity,
 							 const char *kind,
@@ -69,13 +72,13 @@ __attribute__((format(printf, 6, 7))) static void report(struct status *s,
 	va_start(ap, fmt);
 	text = json_vsprintf(fmt, ap);
 	va_end(ap);
-	json_array_append_new(s->problems,
+	json_array_append_new(severity ? s->problems : s->warnings,
 			      json_pack("{ss ss so so so sn sn ss? ss? ss? ss?}", "severity",
-					status_verdict_name(severity), "kind", kind, "text", text,
-					"remedy", remedy, "id", id_of(kind, about), "cause",
-					"since", "node", about->node, "filesystem",
-					about->filesystem, "job", about->job, "other_node",
-					about->other));
+					severity ? status_verdict_name(severity) : "warning",
+					"kind", kind, "text", text, "remedy", remedy, "id",
+					id_of(kind, about), "cause", "since", "node", about->node,
+					"filesystem", about->filesystem, "job", about->job,
+					"other_node", about->other));
 	if (severity > s->verdict)
 		s->verdict = severity;
 }
@@ -184,6 +187,33 @@ static void judge_nodes(struct status *s)
 			report(s, STATUS_DEGRADED, "disk_full", ABOUT(.node = n->name),
 			       json_string("Delete files in /cluster, or run cfs disk add there."),
 			       "the disk of %s is full", n->name);
+	}
+}
+
+/* The disks keep reserves, so users run out of space long before a disk does. */
+static void judge_space(struct status *s)
+{
+	for (size_t i = 0; s->integrity && i < s->config->nr_fs; i++) {
+		const struct integrity *it = &s->integrity[i];
+		const char *name = s->config->fs[i].name;
+		char size[UNITS_LEN], date[INTEGRITY_DATE_LEN];
+
+		if (it->space.is_known && it->space.available < ROOM_LOW)
+			report(s, STATUS_DEGRADED, "filesystem_full", ABOUT(.filesystem = name),
+			       json_string(MAKE_SPACE), "filesystem %s is full", name);
+		if (it->space.is_known &&
+		    disk_use_exceeds(it->space.used, it->space.used + it->space.available,
+				     DISK_FILLING_PERCENT))
+			report(s, STATUS_HEALTHY, "filesystem_filling", ABOUT(.filesystem = name),
+			       json_string(MAKE_SPACE),
+			       "filesystem %s is over %d %% full: users can write %s more", name,
+			       DISK_FILLING_PERCENT, units_size(it->space.available, size));
+		if (it->removed_for_space.time_s)
+			report(s, STATUS_HEALTHY, "snapshot_removed", ABOUT(.filesystem = name),
+			       json_string(MAKE_SPACE " cfs snapshot hold protects a snapshot."),
+			       "the snapshot %s of %s was removed on %s, because a disk was full",
+			       it->removed_for_space.name, name,
+			       integrity_date(it->removed_for_space.time_s, date));
 	}
 }
 
@@ -484,7 +514,9 @@ static void judge_jobs(struct status *s)
 void status_judge(struct status *s)
 {
 	json_decref(s->problems);
+	json_decref(s->warnings);
 	s->problems = json_array();
+	s->warnings = json_array();
 	s->verdict = STATUS_HEALTHY;
 	judge_service(s);
 	judge_losses(s);
@@ -493,6 +525,7 @@ void status_judge(struct status *s)
 	judge_restores(s);
 	judge_nodes(s);
 	judge_disks(s);
+	judge_space(s);
 	judge_tiers(s);
 	judge_spreading(s);
 	judge_coding(s);

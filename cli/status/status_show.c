@@ -106,6 +106,7 @@ json_t *status_json(const struct status *s)
 	upgrade_rest_add_json(&s->upgrade, all);
 	json_object_set_new(all, "health", json_string(status_verdict_name(s->verdict)));
 	json_object_set(all, "problems", s->problems);
+	json_object_set(all, "warnings", s->warnings);
 	return all;
 }
 
@@ -412,6 +413,21 @@ static void print_kind(const struct status *s, const char *kind, const char *hea
 			       field_text(problem, "remedy"));
 }
 
+/* A filesystem that is full has a line of its own. */
+static void print_warnings(const struct status *s, const char *kind, const char *heading)
+{
+	const json_t *warning;
+	size_t i, nr = 0;
+
+	json_array_foreach(s->warnings, i, warning)
+		if (field_is(warning, "kind", kind) && !*field_text(warning, "cause") &&
+		    nr++ < SHOWN_MAX)
+			printf("\n%s: %s. %s\n", heading, field_text(warning, "text"),
+			       field_text(warning, "remedy"));
+	if (nr > SHOWN_MAX)
+		printf("The same holds for %zu more.\n", nr - SHOWN_MAX);
+}
+
 static void print_totals(const struct status *s)
 {
 	const uint64_t *sums = s->summary.sums.v;
@@ -540,6 +556,9 @@ static void print_table(const struct status *s, bool is_short)
 	print_kind(s, "under_replicated", "TOO FEW REPLICAS");
 	print_kind(s, "spreading", "SPREADING");
 	print_kind(s, "snapshot_schedule", "SNAPSHOTS");
+	print_warnings(s, "snapshot_removed", "SNAPSHOT REMOVED");
+	print_warnings(s, "filesystem_filling", "NEARLY FULL");
+	print_kind(s, "filesystem_full", "FULL");
 	print_filling(s, max_names);
 	print_full(s, max_names);
 	status_print_space(s);

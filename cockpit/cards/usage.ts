@@ -23,10 +23,22 @@ function tile(title: string, aside: string, ...body: View[]) {
 
 const figure = (value: string, unit: View) => note(h("b", {}, value), " ", unit);
 
+const isFilling = ({ warnings }: Status) =>
+	warnings?.some(({ kind }) => kind === "filesystem_filling");
+
+/** The disks keep reserves, and replicas take space, so this is less than what is free on them. */
+function roomForFiles({ filesystems }: Status) {
+	const known = filesystems.flatMap(({ space }) => (space ? [space.available] : []));
+	return known.length > 0 && `, for up to ${bytes(Math.max(...known))} of files`;
+}
+
 function outlook({ free }: Space, status: Status) {
 	const stores = status.nodes.filter(({ use, state }) => use === "stores" && state === "UP");
 	const full = stores.filter((node) => node.disk_full).length;
 	if (full) return badge("danger", full < stores.length ? `${plural(full, "node")} full` : "full");
+	if (status.problems.some(({ kind }) => kind === "filesystem_full"))
+		return badge("danger", "full");
+	if (isFilling(status)) return badge("warning", "nearly full");
 	const future = forecast(free);
 	if (future.kind === "unknown")
 		return `Too little data to say when it will be full: that takes ${duration(MIN_SPAN_S)} of observation.`;
@@ -44,16 +56,11 @@ function spaceTile(status: Status) {
 	const space = clusterSpace(status);
 	const { size, used, free, disks } = space;
 	if (!size) return tile("Space", "", note("No node has listed its disks."));
-	const copies = Math.max(0, ...(cluster.filesystems.value ?? []).map((fs) => fs.members.length));
-	// What is free on a full disk is its reserve.
-	const hasRoom = !status.nodes.some((node) => node.disk_full);
-	const room =
-		hasRoom && copies > 1 && `, for about ${bytes(free / copies)} of files with ${copies} replicas`;
-	const tone = used > 0.9 * size && "danger";
+	const tone = (used > 0.9 * size || isFilling(status)) && "danger";
 	return tile(
 		"Space",
 		`${bytes(used)} of ${bytes(size)} used, on ${plural(disks, "disk")}`,
-		figure(bytes(free), ["free", room]),
+		figure(bytes(free), ["free", roomForFiles(status)]),
 		h("progress", { class: tone, max: size, value: used, "aria-label": "Used space" }),
 		note(outlook(space, status)),
 	);

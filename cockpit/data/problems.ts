@@ -41,6 +41,7 @@ function warnings(status: Status) {
 	const text = `${filling.length > 1 ? "disks" : "a disk"} of ${names} ${filling.length > 1 ? "are" : "is"} nearly full`;
 	const risks = status.health === "healthy" ? status.risks : [];
 	return [
+		...(status.warnings ?? []).filter(({ cause }) => !cause),
 		...(filling.length
 			? [warning("filling", text, "Delete files or snapshots, or add a disk.")]
 			: []),

@@ -6,6 +6,7 @@ export interface Status {
 	leader: string | null;
 	health: "healthy" | "degraded" | "down";
 	problems: Problem[];
+	warnings?: Problem[];
 	risks: { node: string; filesystem: string | null; remedy: string }[];
 	nodes: Member[];
 	disks: Disk[];
@@ -50,6 +51,7 @@ export interface Integrity {
 	in_sync: string[];
 	damaged?: boolean | null;
 	snapshots?: { count: number; newest: number | null } | null;
+	space?: { used: number; available: number } | null;
 	scrub?: {
 		interval_seconds: number | null;
 		running: (ScrubRun & { bytes_total: number }) | null;

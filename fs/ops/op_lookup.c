@@ -92,6 +92,11 @@ static void add_data_volumes(const struct op_env *env, const struct room_left *l
 	rep->bfree = space_with_own(env->spread.free, left) / rep->bsize;
 	rep->bavail = rep->bfree - roots;
 	rep->blocks = rep->bfree + (env->spread.total - env->spread.free) / rep->bsize;
+	/* Every write needs some room on the filesystem's own replicas. */
+	if (left->users < ROOM_LOW)
+		rep->bavail = left->users / rep->bsize;
+	if (left->free < ROOM_LOW)
+		rep->bfree = left->free / rep->bsize;
 }
 
 int op_statfs(struct op_env *env, const struct msg_statfs_req *req, struct msg_statfs_rep *rep)

@@ -164,6 +164,22 @@ tests:
             exp_annotations:
               summary: "The disk of n1 is over 90 % full"
               description: Enlarge the disk, delete files in /cluster, or run cfs fs balance.
+  - name: a filesystem that fills
+    interval: 1m
+    input_series:
+      - series: 'cfs_filesystem_space_used_bytes{cluster="c",filesystem="root"}'
+        values: 90x4 91x30
+      - series: 'cfs_filesystem_space_available_bytes{cluster="c",filesystem="root"}'
+        values: 10x4 9x30
+    alert_rule_test:
+      - {alertname: CfsFilesystemFilling, eval_time: 19m}
+      - alertname: CfsFilesystemFilling
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: c, filesystem: root}
+            exp_annotations:
+              summary: "The filesystem root is over 90 % full"
+              description: Delete files or snapshots, or add a disk or a node.
   - name: a quota that fills
     interval: 1m
     input_series:

@@ -95,6 +95,7 @@ static void choose_size(struct data_pool *p)
 	const size_t left = config_nr_volumes_left(p->c);
 	/* One pool leaves some volumes for the others. */
 	const size_t kept = MIN(left, p->nr_volumes / 4);
+	const struct stripe kind = { .code = p->code, .disk_class = POOL_CLASS(p->pool) };
 	size_t nr_disks = 0;
 	double space = 0;
 
@@ -102,7 +103,7 @@ static void choose_size(struct data_pool *p)
 		nr_disks += h->nr_disks;
 		space += h->nr_disks ? h->free : 0;
 	}
-	if (p->code || config_pool_is_used(p->c, p->pool))
+	if (p->code ? config_stripe_is_used(p->c, &kind) : config_pool_is_used(p->c, p->pool))
 		p->nr_wanted = MIN(nr_disks * howmany(POOL_DISK_REPLICAS, POOL_COPIES(p->pool)),
 				   p->nr_volumes + left - kept);
 	p->share = space / (double)(MAX(1, MAX(p->nr_wanted, p->nr_volumes)) *

@@ -205,6 +205,20 @@ static bool is_first_with_code(const struct config *c, const struct config_fs *f
 	return code;
 }
 
+/* With code=auto, a set keeps its objects when new ones get another code. */
+static bool is_former_code(const struct config *c, const struct stripe *set)
+{
+	bool is_kept = false;
+
+	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++) {
+		if (fs->stripe && fs->stripe < set->id && fs->storage[STORAGE_CODE] == set->code &&
+		    config_fs_class(fs) == set->disk_class)
+			return false; /* An earlier set stands for the pool. */
+		is_kept |= config_fs_keeps_stripe(c, fs, set);
+	}
+	return is_kept && !config_stripe_is_used(c, set);
+}
+
 /* An empty set goes only when every primary has heard that it is unused, and has reported since. */
 static bool plan_stripes(const struct spreader *s, struct round *r)
 {
@@ -225,6 +239,10 @@ static bool plan_stripes(const struct spreader *s, struct round *r)
 	for (const struct config_fs *fs = r->c->fs; fs < r->c->fs + r->c->nr_fs; fs++)
 		if (is_first_with_code(r->c, fs) &&
 		    plan_pool(r, POOL_OF(1, config_fs_data_class(fs)), config_fs_code(r->c, fs)))
+			return true;
+	for (struct stripe set = { 0 }; config_stripe_next(r->c, &set);)
+		if (is_former_code(r->c, &set) &&
+		    plan_pool(r, POOL_OF(1, set.disk_class), set.code))
 			return true;
 	return false;
 }

@@ -230,6 +230,27 @@ Test(spreader, a_new_node_gets_data_after_a_while_and_one_replica_at_a_time)
 	cr_assert_geq(fill(100), 90);
 }
 
+Test(spreader, new_nodes_get_the_shards_of_a_code_that_auto_has_left)
+{
+	const uint32_t former = CODE_OF(2, 2);
+	size_t nr;
+
+	c->level = CONFIG_STORAGE_LEVEL;
+	add_nodes(1, 600);
+	cr_assert_eq(APPLY(fs_set_storage, 1, STORAGE_CODE, CODE_AUTO), 0);
+	settle();
+	nr = config_nr_shard_volumes(c, former, CLASS_ANY);
+	for (struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++)
+		*bytes_of(fs) = fs->stripe ? GIB * 4 * 450 / nr : 0;
+	add_nodes(3, 600);
+	settle();
+	cr_assert_eq(config_fs_code(c, c->fs), CODE_OF(4, 2));
+	cr_assert_eq(config_nr_shard_volumes(c, former, CLASS_ANY), nr);
+	for (uint32_t id = 1; id <= c->nr_nodes; id++)
+		cr_assert(tally(id).bytes > 150 * GIB && tally(id).bytes < 350 * GIB,
+			  "node %u has %u GiB", id, (unsigned)(tally(id).bytes / GIB));
+}
+
 Test(spreader, moves_end_in_random_clusters)
 {
 	for (unsigned i = 1, seed = 1; i <= 20; i++) {

@@ -322,6 +322,16 @@ static bool must_wait_for_repack(struct request *r, bool has_moved)
 	       !room_io_space(v, &own) && own.free < space_reserve(room_size(&own)) / 2;
 }
 
+/* So does coding, on more disks than it frees. */
+static bool must_wait_for_coding(struct request *r)
+{
+	struct room_left own;
+
+	return r->needs.bytes.off + r->needs.room > object_sizes()->kept + ROOM_META &&
+	       r->v->serving->objects.mover.is_short && !room_io_space(r->v, &own) &&
+	       own.free < space_reserve(room_size(&own)) && relocation_is_freeing(r->v);
+}
+
 bool mover_holds_back(struct request *r, int status)
 {
 	struct volume *v = r->v;
@@ -338,7 +348,7 @@ bool mover_holds_back(struct request *r, int status)
 		has_work |= s->mover.queue.has_dropped || s->usage.account.volumes.garbage ||
 			    repack_may_free(v) || relocation_may_free(v) ||
 			    (has_moved && now < s->mover.moved_ms + 2 * (uint64_t)JOB_RETRY_MS);
-	} else if (must_wait_for_repack(r, has_moved)) {
+	} else if (must_wait_for_repack(r, has_moved) || must_wait_for_coding(r)) {
 		has_work = true;
 	} else {
 		has_work |= has_moved && store_has_removed(v->store);

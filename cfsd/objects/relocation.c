@@ -16,6 +16,7 @@
 enum {
 	DAY_MS = 86400000,
 	WAITING_MAX = 1024, /* objects that were read, and cannot return yet */
+	PROGRESS_MS = 5000,
 	CHOICE_COST = 32, /* of a search for a stripe set; a key costs 1 */
 };
 
@@ -174,7 +175,8 @@ static void finish_put(struct volume *v, struct relocation_job *job)
 		r = catalog_remove(&e.keys, &job->from);
 		r = job_commit(v, &e, r < 0 ? r : catalog_add(&e.keys, &entry));
 		if (job->goal == GOAL_STRIPE)
-			v->serving->objects.mover.moved_ms = volume_now_ms(v);
+			v->serving->objects.mover.moved_ms =
+				v->serving->objects.relocation.coded_ms = volume_now_ms(v);
 	} else if (!r || job->goal != GOAL_TIER) {
 		/* A tier's outage would pile up garbage that mostly does not exist. The sweep finds
 		 * it. */
@@ -337,6 +339,13 @@ bool relocation_is_busy(const struct object_service *s)
 bool relocation_may_free(const struct volume *v)
 {
 	return has_any_to_code(v) && coding_frees_space(v) && can_code(v);
+}
+
+bool relocation_is_freeing(const struct volume *v)
+{
+	const uint64_t coded_ms = v->serving->objects.relocation.coded_ms;
+
+	return coded_ms && volume_now_ms(v) < coded_ms + PROGRESS_MS && relocation_may_free(v);
 }
 
 void relocation_release(struct object_service *s)

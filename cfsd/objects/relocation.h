@@ -12,6 +12,8 @@ void relocation_step(struct volume *v);
 bool relocation_is_busy(const struct object_service *s);
 /* Would coding give space back if a writer waited for it? */
 bool relocation_may_free(const struct volume *v);
+/* Has it also done so lately? */
+bool relocation_is_freeing(const struct volume *v);
 void relocation_release(struct object_service *s);
 
 #endif

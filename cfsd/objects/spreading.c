@@ -100,6 +100,25 @@ static int list_usages(const struct fs_view *view, struct wire_writer *to)
 	return r < 0 || !u.bytes ? r : wire_put_place_usage(to, &u);
 }
 
+/* The space that objects will take when they get their new form, in bytes of new objects. */
+static uint64_t expected_growth(const struct config *c, const struct config_fs *fs,
+				const struct data_account *a)
+{
+	const double cost = space_cost(c, fs);
+	const bool code_takes_more = cost > space_cost_of_replicas(c, fs);
+	double growth = 0;
+
+	for (const struct data_place *p = a->places; p < a->places + a->nr_places; p++) {
+		const uint64_t moving = code_takes_more && p->kind == DATA_ON_VOLUME ?
+						p->sum.bytes :
+						p->sum.leaving;
+
+		if (moving && !(p->kind == DATA_IN_TIER && fs->tier))
+			growth += (double)moving * MAX(0, 1 - space_cost_at(c, p->id) / cost);
+	}
+	return (uint64_t)growth;
+}
+
 /* Brings the account up to date. USAGES is empty, and gets the list that it was made from. */
 static int read_usage(struct volume *v, struct wire_writer *usages)
 {
@@ -117,6 +136,7 @@ static int read_usage(struct volume *v, struct wire_writer *usages)
 	s->usage.lsn = lsn;
 	s->usage.version = v->svc->config->version;
 	r = data_account_fill(a, v->svc->config, job_settings(v), wire_blob_of(usages));
+	s->usage.growth = expected_growth(v->svc->config, job_settings(v), a);
 	for (size_t i = 0; i < a->nr_places; i++)
 		if (a->places[i].kind == DATA_DESTROYED && a->places[i].sum.bytes)
 			report_destroyed_place(v, &a->places[i]);
@@ -195,28 +215,17 @@ bool spreading_is_busy(const struct volume *v)
 	       s->sweep.place || packer_is_busy(v) || shard_fill_is_busy(v);
 }
 
-/* Quiet data takes less space than new data, and is coded sooner when space runs short. */
-static uint64_t once_coded(const struct config *c, const struct config_fs *fs, uint64_t bytes)
-{
-	const uint32_t code = config_fs_code(c, fs);
-
-	if (!code || !config_nr_shard_volumes(c, code, config_fs_data_class(fs)))
-		return bytes;
-	return MAX(bytes,
-		   bytes / CODE_WIDTH(code) * CODE_K(code) * MIN(fs->copies, config_nr_stores(c)));
-}
-
 static void add_space(struct volume *v, bool tells_space, struct op_env *env)
 {
 	const struct config_fs *fs = v->serving->objects.is_spreading ? job_settings(v) : NULL;
 
 	if (!fs)
 		return;
-	object_client_capacity(v->svc->objects, fs, &env->spread.total, &env->spread.free);
-	if (tells_space) {
-		env->spread.total = once_coded(v->svc->config, fs, env->spread.total);
-		env->spread.free = once_coded(v->svc->config, fs, env->spread.free);
-	}
+	/* Other filesystems may fill the disks while this one is idle. */
+	if (tells_space)
+		object_client_refresh(v->svc->objects, fs, ACTIVE_SPACE_MS);
+	object_client_coded_capacity(v->svc->objects, fs, &env->spread.total, &env->spread.free);
+	env->spread.free -= MIN(env->spread.free, v->serving->objects.usage.growth);
 	/* Some of its data may lie on disks that do not answer, or have fewer replicas so far. */
 	if (env->spread.total)
 		env->spread.total =

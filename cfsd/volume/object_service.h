@@ -170,6 +170,7 @@ struct object_service {
 	struct {
 		uint64_t ms, lsn, version, changed_ms;
 		uint64_t garbage_ms; /* when the data volumes last had garbage */
+		uint64_t growth; /* Its objects will take as much more as so many new bytes. */
 		struct data_account account;
 	} usage;
 
@@ -215,6 +216,7 @@ struct object_service {
 		struct wire_object *used; /* were read lately */
 		size_t nr_used;
 		uint64_t retry_at_ms;
+		uint64_t coded_ms; /* when it last coded an object */
 	} relocation;
 
 	struct sweep {

@@ -59,9 +59,13 @@ struct object_client {
 	uv_timer_t timer;
 	/* By pool. */
 	struct volume_group {
-		uint64_t refreshed_ms, measured_ms, total, free;
+		uint64_t refreshed_ms, age_ms; /* of the last refresh */
 		size_t next_asked; /* an index of the configuration's filesystems */
-		uint64_t nr_answers; /* when it was measured */
+		struct capacity {
+			uint32_t code;
+			uint64_t total, free;
+			uint64_t measured_ms, nr_answers; /* when it was measured */
+		} replicated, coded;
 	} groups[NR_POOLS];
 	uint64_t nr_answers; /* about space */
 };
@@ -359,9 +363,10 @@ void object_client_refresh(struct object_client *cl, const struct config_fs *fs,
 	const struct config *c = config_of(cl);
 	const uint64_t now = now_ms(cl);
 
-	if (now < g->refreshed_ms + TICK_MS)
+	if (now < g->refreshed_ms + TICK_MS && age_ms >= g->age_ms)
 		return;
 	g->refreshed_ms = now;
+	g->age_ms = age_ms;
 	for (size_t i = 0, nr = 0; i < c->nr_fs && nr < QUESTIONS_MAX; i++) {
 		const struct config_fs *volume = &c->fs[g->next_asked++ % c->nr_fs];
 		/* Only primaries store shards. */
@@ -400,18 +405,31 @@ uint32_t object_client_choose_stripe(struct object_client *cl, const struct stri
 	return space_choose_stripe(&cl->space, config_of(cl), wish, now_ms(cl));
 }
 
+static void get_capacity(struct object_client *cl, const struct config_fs *fs, uint32_t code,
+			 uint64_t *ret_total, uint64_t *ret_free)
+{
+	struct volume_group *g = &cl->groups[config_fs_pool(fs)];
+	struct capacity *known = code ? &g->coded : &g->replicated;
+
+	if (known->code != code ||
+	    (known->nr_answers != cl->nr_answers && now_ms(cl) >= known->measured_ms + TICK_MS)) {
+		*known = (struct capacity){ code, .measured_ms = now_ms(cl), cl->nr_answers };
+		space_capacity(&cl->space, config_of(cl), fs, code, &known->total, &known->free);
+	}
+	*ret_total = known->total;
+	*ret_free = known->free;
+}
+
 void object_client_capacity(struct object_client *cl, const struct config_fs *fs,
 			    uint64_t *ret_total, uint64_t *ret_free)
 {
-	struct volume_group *g = &cl->groups[config_fs_pool(fs)];
+	get_capacity(cl, fs, CODE_OFF, ret_total, ret_free);
+}
 
-	if (g->nr_answers != cl->nr_answers && now_ms(cl) >= g->measured_ms + TICK_MS) {
-		g->measured_ms = now_ms(cl);
-		g->nr_answers = cl->nr_answers;
-		space_capacity(&cl->space, config_of(cl), fs, &g->total, &g->free);
-	}
-	*ret_total = g->total;
-	*ret_free = g->free;
+void object_client_coded_capacity(struct object_client *cl, const struct config_fs *fs,
+				  uint64_t *ret_total, uint64_t *ret_free)
+{
+	get_capacity(cl, fs, config_fs_code(config_of(cl), fs), ret_total, ret_free);
 }
 
 /* ---- life ---- */

@@ -49,6 +49,9 @@ uint32_t object_client_choose(struct object_client *cl, const struct space_wish 
 uint32_t object_client_choose_stripe(struct object_client *cl, const struct stripe_wish *wish);
 void object_client_capacity(struct object_client *cl, const struct config_fs *fs,
 			    uint64_t *ret_total, uint64_t *ret_free);
+/* The same once the new objects have the code of FS, if it has one. */
+void object_client_coded_capacity(struct object_client *cl, const struct config_fs *fs,
+				  uint64_t *ret_total, uint64_t *ret_free);
 bool object_client_is_full(struct object_client *cl, const struct config_fs *fs);
 
 #endif

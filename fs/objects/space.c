@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "common/by_id.h"
+#include "common/cleanup.h"
 #include "fs/quota/room.h"
 
 enum {
@@ -360,7 +361,7 @@ int space_choose_replica(struct volume_space *s, const struct config *c,
 		     disk_++)
 
 struct filling {
-	struct space_disk *disks[CONFIG_MEMBERS_MAX];
+	struct space_disk *disks[MAX((int)CONFIG_MEMBERS_MAX, (int)CODE_WIDTH_MAX)];
 	size_t nr_disks;
 };
 
@@ -400,11 +401,45 @@ static uint64_t fill_once(struct volume_space *s, struct filling *volumes, size_
 	return sum;
 }
 
-void space_capacity(struct volume_space *s, const struct config *c, const struct config_fs *fs,
-		    uint64_t *ret_total, uint64_t *ret_free)
+static uint64_t fill(struct volume_space *s, struct filling *volumes, size_t nr)
 {
-	struct filling *volumes = calloc(c->nr_fs, sizeof(*volumes));
-	uint64_t used = 0, sum = 0;
+	uint64_t sum = 0;
+
+	for (int round = 0; round < FILL_ROUNDS; round++)
+		sum += fill_once(s, volumes, nr);
+	return sum;
+}
+
+/* Returns the bytes of objects that the sets take. One that lacks a slot takes none. */
+static uint64_t fill_stripes(struct volume_space *s, const struct config *c,
+			     const struct config_fs *fs, uint32_t code)
+{
+	_cleanup_free_ struct filling *sets = calloc(c->nr_fs, sizeof(*sets));
+	size_t nr = 0;
+
+	for (size_t i = 0; sets && i < c->nr_fs; i++) {
+		struct filling f = { 0 };
+		struct stripe set;
+
+		if (!load_stripe_of(c, fs, code, &c->fs[i], &set) ||
+		    config_stripe_faults(c, &set) < (int)CODE_M(code))
+			continue;
+		for (unsigned k = 0; k < set.width; k++) {
+			f.disks[f.nr_disks] = disk_of(s, set.slots[k]->id, set.slots[k]->server);
+			f.nr_disks += f.disks[f.nr_disks] != NULL;
+		}
+		if (f.nr_disks == set.width)
+			sets[nr++] = f;
+	}
+	return nr ? fill(s, sets, nr) * CODE_K(code) : 0;
+}
+
+void space_capacity(struct volume_space *s, const struct config *c, const struct config_fs *fs,
+		    uint32_t code, uint64_t *ret_total, uint64_t *ret_free)
+{
+	_cleanup_free_ struct filling *volumes = calloc(c->nr_fs, sizeof(*volumes));
+	uint64_t used = 0, coded = 0;
+	bool has_open = false;
 	size_t replicas = 1; /* A small cluster has fewer than are set. */
 	struct space_disk *d;
 
@@ -427,10 +462,12 @@ void space_capacity(struct volume_space *s, const struct config *c, const struct
 		replicas = MAX(replicas, MIN(f->nr_disks, fs->copies));
 		if (!is_protected(volume, fs) || f->nr_disks < volume->nr_in_sync)
 			f->nr_disks = 0;
+		has_open |= is_open(f);
 	}
-	for (int round = 0; volumes && round < FILL_ROUNDS; round++)
-		sum += fill_once(s, volumes, c->nr_fs);
-	free(volumes);
-	*ret_free = sum;
-	*ret_total = sum + used / replicas;
+	/* Each new object first goes to a data volume. */
+	if (code && has_open)
+		coded = fill_stripes(s, c, fs, code);
+	*ret_free = coded + (volumes ? fill(s, volumes, c->nr_fs) : 0);
+	*ret_total = *ret_free +
+		     (code ? (uint64_t)((double)used / cost_of_code(code)) : used / replicas);
 }

@@ -93,8 +93,11 @@ uint32_t space_choose_stripe(struct volume_space *s, const struct config *c,
 int space_choose_replica(struct volume_space *s, const struct config *c,
 			 const struct config_fs *volume, uint32_t self, uint32_t tried,
 			 uint64_t now_ms);
-/* How large the volumes of FS are together, and how much they can still take. */
+/*
+ * How large the volumes of FS are together, and how much they can still take. With a CODE, the
+ * objects get that as far as its stripe sets have room.
+ */
 void space_capacity(struct volume_space *s, const struct config *c, const struct config_fs *fs,
-		    uint64_t *ret_total, uint64_t *ret_free);
+		    uint32_t code, uint64_t *ret_total, uint64_t *ret_free);
 
 #endif

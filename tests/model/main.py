@@ -13,10 +13,10 @@ import rules
 from lab import TESTS, Failure, execute
 from world import KINDS, NotNow, World
 
-for area in "files", "filesystems", "nodes", "snapshots", "tiers", "faults", "storage":
+for area in "files", "filesystems", "nodes", "snapshots", "tiers", "faults", "storage", "space":
     importlib.import_module(f"steps_{area}")
 
-SHORT_FORM = ["--seed", "1", "--steps", "20", "--nodes", "3", "--without", "node,outage,quota,storage"]
+SHORT_FORM = ["--seed", "1", "--steps", "20", "--nodes", "3", "--without", "node,outage,quota,storage,space"]
 MAX_UNCHECKED_STEPS = 10
 FIRST_TIME_FACTOR = 8  # for the weight, so that a short run has many kinds of steps
 

@@ -52,7 +52,7 @@ static uint64_t free_mib(void)
 {
 	uint64_t total, left;
 
-	space_capacity(&space, c, &user, &total, &left);
+	space_capacity(&space, c, &user, CODE_OFF, &total, &left);
 	return left / MIB;
 }
 
@@ -128,6 +128,65 @@ Test(space, a_single_node_stores_each_byte_once)
 	c->nr_fs = 1;
 	c->fs[0].nr_members = c->fs[0].nr_in_sync = 1;
 	set_free(1, DISK_MIB - 300);
-	space_capacity(&space, c, &alone, &total, &left);
+	space_capacity(&space, c, &alone, CODE_OFF, &total, &left);
 	cr_assert_eq((total - left) / MIB, 300);
+}
+
+/* One set with a slot on each node. Returns a filesystem that uses it. */
+static struct config_fs add_stripe_set(uint8_t copies)
+{
+	const uint32_t code = CODE_OF(4, 2);
+
+	for (uint32_t id = 1; id <= NODES; id++) {
+		struct config_fs *fs = config_add_fs(c, NODES + id);
+
+		*fs = (struct config_fs){ .id = NODES + id,
+					  .is_data = true,
+					  .copies = 1,
+					  .server = id,
+					  .members = { id },
+					  .nr_members = 1,
+					  .in_sync = { id },
+					  .nr_in_sync = 1,
+					  .storage[STORAGE_CODE] = code,
+					  .stripe = PLACE_STRIPE | 1,
+					  .slot = (uint8_t)(id - 1) };
+		set_free(id, DISK_MIB);
+	}
+	return (struct config_fs){ .copies = copies,
+				   .spread = SPREAD_ON,
+				   .storage[STORAGE_CODE] = code };
+}
+
+static uint64_t coded_mib(const struct config_fs *fs)
+{
+	uint64_t total, left;
+
+	space_capacity(&space, c, fs, fs->storage[STORAGE_CODE], &total, &left);
+	return left / MIB;
+}
+
+Test(space, a_code_gains_space_only_while_all_its_slots_have_some)
+{
+	const struct config_fs fs = add_stripe_set(3);
+
+	cr_assert_eq(coded_mib(&fs), 3600);
+	set_free(1, 200);
+	cr_assert_float_eq((double)coded_mib(&fs), 400 + 800, 1);
+	c->nodes[0].state = NODE_DOWN;
+	cr_assert_eq(coded_mib(&fs), free_mib());
+}
+
+Test(space, shards_use_the_reserve_only_where_they_free_space)
+{
+	struct config_fs fs = add_stripe_set(3);
+	struct stripe_wish wish = { &fs, 4 * MIB, .from = 1 };
+
+	set_free(1, 50);
+	cr_assert_neq(space_choose_stripe(&space, c, &wish, NOW_MS), 0);
+	wish.from = 2;
+	cr_assert_eq(space_choose_stripe(&space, c, &wish, NOW_MS), 0);
+	wish.from = 1;
+	fs.copies = c->fs[0].copies = 1;
+	cr_assert_eq(space_choose_stripe(&space, c, &wish, NOW_MS), 0);
 }

@@ -29,6 +29,23 @@ void job_wake(struct volume *v)
 	volume_wake(v);
 }
 
+static void ignore_result(void *ctx, int status)
+{
+	(void)ctx, (void)status;
+}
+
+void job_order(struct volume *v, enum config_cmd type, const void *cmd)
+{
+	struct wire_writer w = { 0 };
+
+	if (!config_cmd_encode(&w, type, cmd)) {
+		const struct wire_blob command = wire_blob_of(&w);
+
+		v->svc->host.order(v->svc->host.ctx, &command, ignore_result, NULL);
+	}
+	wire_writer_release(&w);
+}
+
 /* ---- calls ---- */
 
 static void call_done(void *ctx, int status, struct wire_blob result)

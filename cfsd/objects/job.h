@@ -12,6 +12,8 @@ enum { JOB_RETRY_MS = 1000, JOB_KEYS = 1024 /* in one step */ };
 const struct config_fs *job_settings(const struct volume *v);
 /* The pump looks at all jobs before the loop sleeps. */
 void job_wake(struct volume *v);
+/* The caller repeats it until the configuration shows its effect. */
+void job_order(struct volume *v, enum config_cmd type, const void *cmd);
 
 /* c->call is NULL when it has ended, which may be at once. rq->data must stay until then. */
 void job_call_start(struct volume *v, struct job_call *c, const struct object_request *rq);

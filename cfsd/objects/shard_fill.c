@@ -34,26 +34,15 @@ static struct shard_fill *state_of(const struct volume *v)
 
 /* ---- the configuration ---- */
 
-static void ignore_result(void *ctx, int status)
-{
-	(void)ctx, (void)status;
-}
-
 /* The caller repeats it until the configuration shows its effect. */
 static void order(struct volume *v, enum config_cmd type, const void *cmd)
 {
 	struct shard_fill *f = state_of(v);
-	struct wire_writer w = { 0 };
 
 	if (volume_now_ms(v) < f->order_at_ms)
 		return;
 	f->order_at_ms = volume_now_ms(v) + JOB_RETRY_MS;
-	if (!config_cmd_encode(&w, type, cmd)) {
-		const struct wire_blob command = wire_blob_of(&w);
-
-		v->svc->host.order(v->svc->host.ctx, &command, ignore_result, NULL);
-	}
-	wire_writer_release(&w);
+	job_order(v, type, cmd);
 }
 
 /* True: the configuration says so. */

@@ -16,6 +16,7 @@
 #include "cfsd/objects/packer.h"
 #include "cfsd/objects/relocation.h"
 #include "cfsd/objects/repack.h"
+#include "cfsd/objects/reservations.h"
 #include "cfsd/objects/shard_fill.h"
 #include "cfsd/objects/sweep.h"
 #include "cfsd/objects/write_back.h"
@@ -41,6 +42,7 @@ int spreading_start(struct volume *v)
 	struct object_service *s = &v->serving->objects;
 	uint64_t serial = 0;
 
+	reservations_start(v);
 	/* In doubt, each change looks for a map. */
 	s->has_maps = map_last_serial(store_view(v->store), &serial) < 0 || serial;
 	if (getrandom(&s->writer, sizeof(s->writer), 0) < 0)
@@ -173,6 +175,7 @@ void spreading_tick(struct volume *v)
 		wire_writer_release(&usages);
 	}
 	mover_tick(v);
+	reservations_tick(v);
 	if (s->is_spreading)
 		object_client_refresh(v->svc->objects, job_settings(v),
 				      v->is_idle && now >= s->usage.changed_ms + ACTIVE_MS ?
@@ -254,18 +257,6 @@ json_t *spreading_space_json(struct volume *v)
 		return NULL;
 	return json_pack("{sI sI}", "used", (json_int_t)(st.blocks - st.bfree) * st.bsize,
 			 "available", (json_int_t)st.bavail * st.bsize);
-}
-
-void spreading_warn_unreserved(struct request *r)
-{
-	const struct msg_fallocate_req *req = r->msg;
-
-	if (job_may_log(r->v, &r->v->serving->objects.unreserved_ms))
-		log_warn("fs",
-			 "%s: fallocate of %" PRIu64 " bytes for inode %" PRIu64
-			 " reserves no disk space, because the file will spread. "
-			 "Keep that much free, or use a filesystem with spread=off",
-			 r->v->name, req->len, req->ino);
 }
 
 void spreading_stat(struct request *r)

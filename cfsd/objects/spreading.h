@@ -19,8 +19,6 @@ bool spreading_is_busy(const struct volume *v);
 void spreading_prepare(struct request *r, struct op_env *env);
 /* The bytes "used" and "available", as df shows them. NULL for a data volume. */
 json_t *spreading_space_json(struct volume *v);
-/* R is a fallocate that has set `reserves_nothing`. */
-void spreading_warn_unreserved(struct request *r);
 /* The messages spread_stat and object_space. */
 void spreading_stat(struct request *r);
 void spreading_serve_space(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq,

@@ -14,6 +14,7 @@
 
 #include "cfsd/objects/fetch.h"
 #include "cfsd/objects/mover.h"
+#include "cfsd/objects/reservations.h"
 #include "cfsd/objects/spreading.h"
 #include "cfsd/quota/cap_io.h"
 #include "cfsd/volume/commit.h"
@@ -216,12 +217,11 @@ static bool acquire_room(struct request *r, struct op_env *env)
 	enum msg_type type = r->kind->type;
 	int s = execute(r, env), way;
 	bool owned = needs_owners(r, env, s);
-	bool crowds = !owned && (s == -ENOSPC || (!s && env->room.taken)) && mover_holds_back(r, s);
+	bool crowds = !owned && (s == -ENOSPC || (!s && env->room.taken)) && (mover_holds_back(r, s) || (!s && reservations_hold_back(v, env)));
 	int saving = s >= 0 && !owned && !crowds ? saving_prepare(r, wire_blob_of(&v->txn.extents), &env->room.taken) : 0;
 
 	if (s >= 0 && !owned && !crowds && !saving) {
-		if (env->reserves_nothing)
-			spreading_warn_unreserved(r);
+		reservations_note(r, env);
 		return true;
 	}
 	txn_clear(&v->txn);
@@ -241,7 +241,7 @@ static bool acquire_room(struct request *r, struct op_env *env)
 		return refused(r, s);
 	if (s == -ENOSPC && orphans_are_leaving(v->serving->orphans, UINT64_MAX) && request_is_patient(r))
 		return waits(r, WAIT_ROOM);
-	if (s == -ENOSPC && snapshot_makes_room(r, env->room.taken))
+	if (s == -ENOSPC && (reservations_may_admit(r, env) || snapshot_makes_room(r, env->room.taken + env->owed)))
 		return waits(r, WAIT_ROOM);
 	way = s == -ENOSPC ? room_io_make_way(v, env->room.taken) : 0;
 	if (s == -EIO && heal_is_coming(r))

@@ -4,13 +4,15 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "cfsd/volume/room_io.h"
+#include "cfsd/volume/reserved_room.h"
 #include "cluster/config/junction.h"
 #include "fs/inode/inode.h"
 #include "fs/objects/translate.h"
 #include "fs/snapshot/capture.h"
 #include "fs/snapshot/removed_trees.h"
 #include "common/nsec.h"
+
+enum { SPACE_AGE_MS = 100 }; /* while files are owed space */
 
 bool commit_is_open(void *ctx, uint64_t ino)
 {
@@ -56,7 +58,7 @@ struct op_env commit_env(struct volume *v)
 		.has_pools = v->svc->config->cluster_quota && v->fs == JUNCTION_ROOT_FS,
 		.counting = counting_is_active(&s->walker.counting) ? &s->walker.counting : NULL,
 		.snapshots = s->snapshots.table,
-		.room = { room_io_space, v },
+		.room = reserved_room(v, SPACE_AGE_MS),
 	};
 }
 

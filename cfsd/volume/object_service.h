@@ -163,7 +163,7 @@ struct object_service {
 	int error; /* of the last job */
 	const char *failed_job; /* With an error: what it did, */
 	uint64_t first_failed_ms, last_failed_ms; /* and since when no job has succeeded. */
-	uint64_t logged_ms, lost_ms, unreserved_ms;
+	uint64_t logged_ms, lost_ms;
 	struct missing_objects *newly_missing; /* since the last tick, or NULL */
 
 	/* What the keys `u` said at that time. */
@@ -182,6 +182,21 @@ struct object_service {
 		uint64_t scan_ino, scan_off; /* the search for chunks; 0: none runs */
 		uint64_t scanned_ms;
 	} mover;
+
+	/* cfsd/objects/reservations.h, and cfsd/volume/reserved_room.h */
+	struct reservations {
+		bool has_listed;
+		uint64_t
+			owed; /* by the last pass over the listed files, and what was added since */
+		uint64_t after, sum, lsn, ended_ms; /* of a pass; `after` is 0 between two */
+		uint64_t wanted, wanted_ms; /* the sum with a fallocate that waits */
+		uint32_t ordered_mib;
+		uint64_t order_at_ms;
+		uint64_t version; /* of the configuration for `others_owe` */
+		bool others_owe;
+		uint64_t period,
+			recent[2]; /* bytes that were taken in this period, and in the last */
+	} reservations;
 
 	struct packer packer;
 	struct shard_fill fill; /* of a shard volume, which has none of the other jobs */

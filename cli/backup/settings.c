@@ -95,7 +95,7 @@ bool settings_restore_fs(struct cli_node *n, const struct config_fs *old)
 		return check(-ENOENT, "the settings of", old->name);
 	after.id = fs->id;
 	for (unsigned i = 0; i < NR_STORAGE_SETTINGS; i++) {
-		if (i == STORAGE_CLASS || i == STORAGE_DATA_CLASS)
+		if (i == STORAGE_CLASS || i == STORAGE_DATA_CLASS || i == STORAGE_RESERVED)
 			after.storage[i] = fs->storage[i];
 		given |= (unsigned)(after.storage[i] != fs->storage[i]) << i;
 	}

@@ -31,7 +31,7 @@ struct disk {
 struct load {
 	struct disk *disks[CONFIG_MEMBERS_MAX]; /* by member; NULL: it has no replica that works */
 	uint64_t staying; /* bytes of a data volume */
-	uint64_t moving; /* bytes of a filesystem's objects */
+	uint64_t moving; /* bytes of a filesystem's objects, and those that its files are owed */
 };
 
 struct play {
@@ -176,6 +176,7 @@ static void sort_objects(const struct play *p, const struct config_fs *fs)
 
 	for (size_t i = 0; i < a->nr_places; i++)
 		sort_place(p, fs, &a->places[i]);
+	load_of(p, fs)->moving += config_fs_reserved(fs);
 	/* What has not spread yet gets the code too. */
 	if (code_takes_more(p->c, fs)) {
 		const struct fit_size size = p->facts->measure(p->facts->ctx, fs);

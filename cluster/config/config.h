@@ -101,6 +101,7 @@ enum storage_setting {
 	STORAGE_CODE = 3,
 	STORAGE_PACK_AFTER = 4, /* seconds; 0: the default */
 	STORAGE_CODE_AFTER = 5,
+	STORAGE_RESERVED = 6, /* MiB that fallocate(2) has promised; the primary sets it */
 	NR_STORAGE_SETTINGS
 };
 

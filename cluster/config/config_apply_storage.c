@@ -37,7 +37,8 @@ int apply_fs_set_storage(struct config *c, const struct cmd_fs_set_storage *cmd)
 		return -EOPNOTSUPP;
 	if (!fs || !fs->copies || fs->is_data)
 		return -ENOENT;
-	if (!config_storage_is_valid(cmd->setting, cmd->value))
+	if (!config_storage_is_valid(cmd->setting, cmd->value) ||
+	    (cmd->setting == STORAGE_RESERVED && c->level < CONFIG_RESERVED_LEVEL))
 		return -EINVAL;
 	former_pool = config_fs_pool(fs);
 	fs->storage[cmd->setting] = cmd->value;

@@ -6,6 +6,7 @@
 #include "cluster/config/config.h"
 
 enum { CONFIG_STORAGE_LEVEL = 10, CONFIG_PACK_AFTER_S = 86400, CONFIG_CODE_AFTER_S = 86400 };
+enum { CONFIG_RESERVED_LEVEL = 11 };
 
 /* All values in this file are wire and disk format. The leader replaces CLASS_AUTO (spreader.h). */
 enum disk_class {
@@ -57,6 +58,12 @@ static inline unsigned config_fs_pool(const struct config_fs *fs)
 	if (fs->stripe)
 		return 0;
 	return POOL_OF(fs->copies, fs->is_data ? config_fs_class(fs) : config_fs_data_class(fs));
+}
+
+/* The bytes that its files are owed, as its primary has last said (fs/objects/reserved.h). */
+static inline uint64_t config_fs_reserved(const struct config_fs *fs)
+{
+	return (uint64_t)fs->storage[STORAGE_RESERVED] << 20;
 }
 
 static inline bool config_node_has_class(const struct config_node *n, enum disk_class disk_class)

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "fs/objects/map_edit.h"
+#include "fs/objects/reserved.h"
 
 /*
  * If a write just removed a row, a power loss could keep that removal and lose the write, and
@@ -90,8 +91,12 @@ static ssize_t translate_extent(struct map_edit *e, const struct extent *x, uint
 		break;
 	case EXTENT_RESERVE:
 		/* It would free the bytes under a row at once, before that row is durable. */
-		if (map_overlaps(view, x->ino, x->off, x->off + x->len))
+		if (map_overlaps(view, x->ino, x->off, x->off + x->len)) {
+			const struct meta_key listed = reserved_key(x->ino);
+
+			r = key_overlay_set(&e->keys, &listed, "", 0);
 			len = 0;
+		}
 		break;
 	case EXTENT_COPY:
 		if (!map_overlaps(view, x->from, x->from_off, x->from_off + x->len) &&

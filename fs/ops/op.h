@@ -38,6 +38,7 @@ struct op_env {
 		uint64_t total, free;
 	} spread; /* what its data volumes can take; zeros: it does not spread */
 	bool reserves_nothing; /* A fallocate sets it: its blocks count, and get no disk space. */
+	uint64_t owed;	       /* With that: the bytes of those blocks (fs/objects/reserved.h). */
 	const struct snapshot_table *snapshots; /* NULL: there has never been one. */
 	struct counting *counting; /* NULL: the quota rows have all inodes (counting.h). */
 	uint8_t tree_percent;	 /* At least so much of the trees is counted, for quota_list. */

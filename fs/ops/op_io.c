@@ -10,6 +10,7 @@
 #include "fs/inode/xattr.h"
 #include "fs/objects/map.h"
 #include "fs/objects/read_parts.h"
+#include "fs/objects/reserved.h"
 #include "fs/objects/space.h"
 #include "fs/ops/content.h"
 #include "fs/ops/op_impl.h"
@@ -107,7 +108,8 @@ static void take_room(struct op_env *env, const struct inode *before, const stru
 	bool grows = in->size > before->size && blocks_of(in->size) > before->reserved_end;
 	bool takes = grows || inode_blocks(in) > inode_blocks(before) || !(in->flags & INODE_COUNTED) || in->flags & INODE_SHARES;
 
-	env->room.taken = takes ? len + ROOM_META : 0;
+	env->room.debt.is_paid = env->room.debt.exists && inode_blocks(in) <= inode_blocks(before) && reserved_is_listed(env->view, in->ino);
+	env->room.taken = takes || env->room.debt.is_paid ? len + ROOM_META : 0;
 }
 
 static void save_written(struct op_env *env, struct inode *in, const struct wire_cred *cred, bool kill_priv, struct txn *txn)
@@ -184,8 +186,10 @@ int op_write(struct op_env *env, const struct msg_write_req *req, struct msg_wri
 			return r;
 		take_room(env, &before, &in, len);
 		/* Bytes that replace those of an object go into the map and into the backing file. */
-		if (in.layout != INODE_INLINE && off < before.size && map_overlaps(env->view, in.ino, off, off + len))
+		if (in.layout != INODE_INLINE && off < before.size && map_overlaps(env->view, in.ino, off, off + len)) {
 			env->room.taken = 2 * len + ROOM_META;
+			env->room.debt.is_paid &= !snapshot_newest(env->snapshots);
+		}
 		save_written(env, &in, &req->cred, req->flags & WRITE_KILL_PRIV, txn);
 	}
 	rep->written = req->flags & WRITE_PAGES ? req->data.len : (uint32_t)len;
@@ -201,17 +205,24 @@ int op_fsync(struct op_env *env, const struct msg_fsync_req *req, struct msg_fsy
 	return req->ino ? inode_load(env->view, req->ino, &in) : 0;
 }
 
-/*
- * Objects cannot be reserved. So a range that would crowd the filesystem's own disks only counts for quota, and has to fit into
- * the free space that this returns. 0: the range is reserved as usual.
- */
-static uint64_t room_without_reserving(struct op_env *env, uint64_t len)
+/* What the data volumes can still promise. */
+static uint64_t room_for_objects(const struct op_env *env)
+{
+	return env->room.debt.exists ? MIN(env->spread.free, env->room.debt.limit) : env->spread.free;
+}
+
+/* A range gets no blocks if it would crowd the filesystem's own disks, or if a part of it is in objects. It is owed them instead. */
+static bool is_owed(struct op_env *env, const struct msg_fallocate_req *req)
 {
 	struct room_left left;
 
-	if (!env->spread.total || len <= OBJECT_SIZE_MAX || room_space(&env->room, env->view, &left) < 0)
-		return 0;
-	return len > left.users / 4 && env->spread.free > left.users ? space_with_own(env->spread.free, &left) : 0;
+	if (!env->spread.total)
+		return false;
+	if (map_overlaps(env->view, req->ino, req->off, req->off + req->len))
+		return true;
+	if (req->off + req->len <= object_sizes()->kept || room_on_disks(&env->room, env->view, &left) < 0 || env->spread.free <= left.users)
+		return false;
+	return req->len > left.users / 4 || left.free < req->len + space_reserve(room_size(&left));
 }
 
 /*
@@ -222,14 +233,13 @@ static int reserve(struct op_env *env, struct inode *in, const struct msg_falloc
 {
 	uint64_t off = req->off, len = req->mode & FALLOC_FL_KEEP_SIZE ? within(in, off, req->len) : req->len;
 	bool beyond = req->mode & FALLOC_FL_KEEP_SIZE && blocks_of(off + req->len) > blocks_of(in->size);
-	const uint64_t unreserved_max = room_without_reserving(env, req->len);
 	struct inode before = *in;
 	int r = 0;
 
 	/* Programs of a lower level would not count those blocks. */
 	if (beyond && env->level < FILEOP_LEVEL_POSIX)
 		return -EOPNOTSUPP;
-	env->reserves_nothing = unreserved_max;
+	env->reserves_nothing = is_owed(env, req);
 	if (len && !env->reserves_nothing && env->view->disk && env->view->disk->is_scattered(env->view->files, in->ino, off, off + len))
 		return -EOPNOTSUPP;
 	if (len)
@@ -239,7 +249,9 @@ static int reserve(struct op_env *env, struct inode *in, const struct msg_falloc
 	if (len || beyond)
 		take_room(env, &before, in, in->flags & INODE_COUNTED || beyond ? (inode_blocks(in) - inode_blocks(&before)) * BLOCK_SIZE : len);
 	if (!r && env->reserves_nothing) {
-		r = env->room.taken > unreserved_max ? -ENOSPC : 0;
+		/* Blocks that FALLOC_FL_ZERO_RANGE frees are owed too, and bring their own space. */
+		env->owed = (inode_blocks(in) - MIN(inode_blocks(in), inode_blocks(&before))) * BLOCK_SIZE;
+		r = env->owed > room_for_objects(env) ? -ENOSPC : 0;
 		env->room.taken = ROOM_META;
 		in->flags |= INODE_SHARES; /* so that later writes ask for room */
 	}

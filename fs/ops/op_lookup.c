@@ -99,10 +99,24 @@ static void add_data_volumes(const struct op_env *env, const struct room_left *l
 		rep->bfree = left->free / rep->bsize;
 }
 
+/* Space that files are owed counts as used. */
+static void leave_debt(const struct op_env *env, const struct room_left *left, struct msg_statfs_rep *rep)
+{
+	const struct room_debt *debt = &env->room.debt;
+	const uint64_t kept = debt->kept / rep->bsize, limit = debt->limit / rep->bsize;
+
+	if (!debt->exists)
+		return;
+	if (left->users < debt->kept + ROOM_LOW)
+		rep->bavail = MIN(rep->bavail, left->users / rep->bsize);
+	rep->bfree = MIN(rep->bfree - MIN(rep->bfree, kept), limit);
+	rep->bavail = MIN(rep->bavail - MIN(rep->bavail, kept), limit);
+}
+
 int op_statfs(struct op_env *env, const struct msg_statfs_req *req, struct msg_statfs_rep *rep)
 {
 	struct room_left left;
-	int r = room_space(&env->room, env->view, &left);
+	int r = room_on_disks(&env->room, env->view, &left);
 
 	if (r < 0)
 		return r;
@@ -113,6 +127,7 @@ int op_statfs(struct op_env *env, const struct msg_statfs_req *req, struct msg_s
 	/* Inodes take only space, so there can be as many as there is space for. */
 	rep->ffree = rep->bfree;
 	add_data_volumes(env, &left, rep);
+	leave_debt(env, &left, rep);
 	rep->files = env->view->counters.nr_inodes + rep->ffree;
 	rep->namelen = WIRE_NAME_MAX;
 	return clip_to_tree(env, req->ino, rep);

@@ -2,6 +2,7 @@
 #include "fs/quota/room.h"
 
 #include <errno.h>
+#include <sys/param.h>
 
 static uint64_t less(uint64_t from, uint64_t n)
 {
@@ -24,7 +25,7 @@ static uint64_t users_part(const struct room_left *l)
 	return all_stay > one_goes ? all_stay : one_goes;
 }
 
-int room_space(const struct room *room, const struct fs_view *view, struct room_left *ret_left)
+int room_on_disks(const struct room *room, const struct fs_view *view, struct room_left *ret_left)
 {
 	struct room_left left = { 0 };
 	int r = room->space ? room->space(room->ctx, &left) : view->room(view->files, &left.total, &left.here);
@@ -35,6 +36,22 @@ int room_space(const struct room *room, const struct fs_view *view, struct room_
 		left.free = left.here;
 	left.users = users_part(&left);
 	*ret_left = left;
+	return 0;
+}
+
+int room_space(const struct room *room, const struct fs_view *view, struct room_left *ret_left)
+{
+	const struct room_debt *debt = &room->debt;
+	int r = room_on_disks(room, view, ret_left);
+
+	if (r < 0 || !debt->exists)
+		return r;
+	if (debt->is_paid) {
+		ret_left->users = ret_left->free;
+	} else {
+		ret_left->free = MIN(less(ret_left->free, debt->kept), debt->limit);
+		ret_left->users = MIN(less(ret_left->users, debt->kept), debt->limit);
+	}
 	return 0;
 }
 

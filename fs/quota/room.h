@@ -39,9 +39,18 @@ struct room {
 	int (*space)(void *ctx, struct room_left *ret_left);
 	void *ctx;
 	uint64_t taken; /* by the operation under way */
+	/* Files are owed space for fallocate(2) that no disk has set aside (fs/objects/reserved.h). */
+	struct room_debt {
+		bool exists;
+		bool is_paid; /* The operation writes into such space, so the rest does not apply. */
+		uint64_t kept; /* It leaves so much free on the filesystem's own replicas, */
+		uint64_t limit; /* and stores no more than this anywhere. */
+	} debt;
 };
 
 int room_space(const struct room *room, const struct fs_view *view, struct room_left *ret_left);
+/* The same as if no file were owed space. */
+int room_on_disks(const struct room *room, const struct fs_view *view, struct room_left *ret_left);
 /* The size that goes with `free`: the difference is what is in use on one disk. */
 uint64_t room_size(const struct room_left *l);
 /* 0, or -ENOSPC: not all that was taken fits. */

@@ -61,7 +61,7 @@ eventually 120 "the cluster is healthy" is_healthy
 step "without delegations, the primary passes the file on"
 on node1 cfs fs set root ack=copies
 on node6 fallocate -l ${size}M /cluster/file
-[[ $(for node in "${nodes[@]}"; do lab log "$node"; done) == *"reserves no disk space"* ]] || fail "no warning"
+must_hold free_mib -lt $size
 large node6 write /cluster/file $size
 large node5 read /cluster/file $size
 eventually 120 "the cluster is healthy" is_healthy

@@ -21,9 +21,15 @@ uint64_t space_reserve(uint64_t total)
 	return MIN(total / 10, (uint64_t)64 << 30);
 }
 
-uint64_t space_with_own(uint64_t volumes_free, const struct room_left *own)
+/* When the volumes are full, each own disk has only its reserve left, whatever it has now. */
+uint64_t space_with_own(uint64_t volumes_free, const struct room_left *own, bool is_root)
 {
-	return MAX(own->free, volumes_free + MIN(own->free, space_reserve(own->total)));
+	const uint64_t now = is_root ? own->free : own->users;
+	const uint64_t here = space_reserve(own->total) -
+			      (is_root ? 0 : room_root_part(own->total));
+	const uint64_t there = space_reserve(own->fullest_total ?: own->total);
+
+	return MAX(now, volumes_free + MIN(now, MIN(here, there)));
 }
 
 static double cost_of_code(uint32_t code)

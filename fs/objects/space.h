@@ -55,7 +55,7 @@ struct stripe_wish {
 /* Objects leave so much of a disk to the filesystems' own replicas. */
 uint64_t space_reserve(uint64_t total);
 /* What a filesystem can still take in all. Its OWN replicas share their disks with the volumes. */
-uint64_t space_with_own(uint64_t volumes_free, const struct room_left *own);
+uint64_t space_with_own(uint64_t volumes_free, const struct room_left *own, bool is_root);
 
 /* The bytes on disks for each byte of an object: of a new one, of a quiet one, and at PLACE. */
 double space_cost_of_replicas(const struct config *c, const struct config_fs *fs);

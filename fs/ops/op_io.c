@@ -205,10 +205,15 @@ int op_fsync(struct op_env *env, const struct msg_fsync_req *req, struct msg_fsy
 	return req->ino ? inode_load(env->view, req->ino, &in) : 0;
 }
 
-/* What the data volumes can still promise. */
-static uint64_t room_for_objects(const struct op_env *env)
+/* As much as df shows can be promised. Root's part is left for the error of that figure. */
+static int check_debt(const struct op_env *env)
 {
-	return env->room.debt.exists ? MIN(env->spread.free, env->room.debt.limit) : env->spread.free;
+	struct room_left left;
+	int r = room_on_disks(&env->room, env->view, &left);
+
+	if (r < 0)
+		return r;
+	return env->owed > space_with_own(env->spread.free, &left, false) || (env->room.debt.exists && env->owed > env->room.debt.limit) ? -ENOSPC : 0;
 }
 
 /* A range gets no blocks if it would crowd the filesystem's own disks, or if a part of it is in objects. It is owed them instead. */
@@ -220,8 +225,10 @@ static bool is_owed(struct op_env *env, const struct msg_fallocate_req *req)
 		return false;
 	if (map_overlaps(env->view, req->ino, req->off, req->off + req->len))
 		return true;
-	if (req->off + req->len <= object_sizes()->kept || room_on_disks(&env->room, env->view, &left) < 0 || env->spread.free <= left.users)
+	if (req->off + req->len <= object_sizes()->kept || room_on_disks(&env->room, env->view, &left) < 0)
 		return false;
+	if (env->spread.free <= left.users)
+		return req->len + ROOM_LOW > left.users && env->spread.free;
 	return req->len > left.users / 4 || left.free < req->len + space_reserve(room_size(&left));
 }
 
@@ -251,7 +258,7 @@ static int reserve(struct op_env *env, struct inode *in, const struct msg_falloc
 	if (!r && env->reserves_nothing) {
 		/* Blocks that FALLOC_FL_ZERO_RANGE frees are owed too, and bring their own space. */
 		env->owed = (inode_blocks(in) - MIN(inode_blocks(in), inode_blocks(&before))) * BLOCK_SIZE;
-		r = env->owed > room_for_objects(env) ? -ENOSPC : 0;
+		r = check_debt(env);
 		env->room.taken = ROOM_META;
 		in->flags |= INODE_SHARES; /* so that later writes ask for room */
 	}

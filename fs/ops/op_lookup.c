@@ -85,18 +85,17 @@ static int clip_to_tree(struct op_env *env, uint64_t ino, struct msg_statfs_rep 
 
 static void add_data_volumes(const struct op_env *env, const struct room_left *left, struct msg_statfs_rep *rep)
 {
-	const uint64_t roots = rep->bfree - rep->bavail;
-
 	if (!env->spread.total)
 		return;
-	rep->bfree = space_with_own(env->spread.free, left) / rep->bsize;
-	rep->bavail = rep->bfree - roots;
+	rep->bfree = space_with_own(env->spread.free, left, true) / rep->bsize;
+	rep->bavail = space_with_own(env->spread.free, left, false) / rep->bsize;
 	rep->blocks = rep->bfree + (env->spread.total - env->spread.free) / rep->bsize;
 	/* Every write needs some room on the filesystem's own replicas. */
 	if (left->users < ROOM_LOW)
 		rep->bavail = left->users / rep->bsize;
 	if (left->free < ROOM_LOW)
 		rep->bfree = left->free / rep->bsize;
+	rep->bavail = MIN(rep->bavail, rep->bfree);
 }
 
 /* Space that files are owed counts as used. */

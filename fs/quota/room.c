@@ -15,7 +15,7 @@ static uint64_t less(uint64_t from, uint64_t n)
  */
 static uint64_t users_part(const struct room_left *l)
 {
-	uint64_t roots = l->total / ROOM_ROOT_PART < ROOM_ROOT_MAX ? l->total / ROOM_ROOT_PART : ROOM_ROOT_MAX;
+	uint64_t roots = room_root_part(l->total);
 	uint64_t all_stay = less(l->here, roots), one_goes = less(l->others, roots + ROOM_WORTH);
 
 	if (l->free < l->here && all_stay > less(l->free, ROOM_LOW))

@@ -25,6 +25,11 @@
 #define ROOM_ROOT_PART 20
 #define ROOM_ROOT_MAX ((uint64_t)1 << 30)
 
+static inline uint64_t room_root_part(uint64_t total)
+{
+	return total / ROOM_ROOT_PART < ROOM_ROOT_MAX ? total / ROOM_ROOT_PART : ROOM_ROOT_MAX;
+}
+
 struct room_left {
 	uint64_t total;	 /* how large the disk is, */
 	uint64_t here;	 /* and what it has free */

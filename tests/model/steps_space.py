@@ -4,7 +4,7 @@ import time
 
 import rules
 from agent import MIB
-from lab import eventually, in_parallel, note, require
+from lab import Failure, eventually, in_parallel, note, require
 from steps_files import is_writable
 from world import step
 
@@ -43,6 +43,11 @@ def crowd_disks(w):
     in_parallel(crowd, w.lab.nodes)
 
 
+def free_on_disks(w):
+    return {node: [df["available"] // MIB for df in w.lab.agent("df", *w.model.storage(node), node=node)]
+            for node in w.lab.nodes}
+
+
 def release_disks(w):
     in_parallel(lambda node: w.lab.run("rm", *(f"{path}/filler" for path in w.model.storage(node)), node=node),
                 w.lab.nodes)
@@ -56,11 +61,14 @@ def space_fill(w):
     w.change(fs, [("create", name, WRITER)])
     crowd_disks(w)
     shown = steady_available(w, fs)
+    before = free_on_disks(w)
     size = int(0.9 * shown)
     note(f"{w.lab.here()}: df shows {shown // MIB} MiB in {fs.path()}, so write {size // MIB} MiB")
     result = w.lab.run("setpriv", "--reuid", WRITER, "--clear-groups", "dd", "if=/dev/zero", f"of={fs.path()}/{name}",
                        "bs=1M", f"count={size}", "iflag=count_bytes", "conv=fsync", check=False)
-    require(result.returncode == 0, f"df has shown {shown} bytes, but {size} do not fit:\n{result.said}")
+    if result.returncode:
+        raise Failure(f"df has shown {shown} bytes, but {size} do not fit:\n{result.said}\n"
+                      f"The free MiB of the disks were {before}, and are {free_on_disks(w)}.")
     note(result.said.splitlines()[-1])
     w.change(fs, [("unlink", name)])
     eventually(lambda: require(available(w, fs) >= size, f"df has shown {shown} bytes, and less after the removal"))

@@ -35,11 +35,21 @@ fill /cluster/other
 as_user node2 dd if=/dev/zero of=/cluster/reserved bs=1M count=$size conv=notrunc,fsync status=none
 
 step "a removal gives back what was written, and what was not"
-on node2 rm /cluster/reserved /cluster/{,plain/,spread/}other
+on node2 rm -f /cluster/reserved /cluster/{,plain/,spread/}other
 eventually 120 "the space is back" holds free_mib -ge $((before * 9 / 10))
 on node2 fallocate -l ${size}M /cluster/unused
 on node2 rm /cluster/unused
 eventually 120 "the space is back" holds free_mib -ge $((before * 9 / 10))
+
+step "all that df shows can be reserved and written"
+eventually 60 "nothing is reserved" holds free_mib -ge $((before - 10))
+all=$(($(free_mib) - 1))
+on node1 install -o 1234 /dev/null /cluster/reserved
+as_user node2 fallocate -l ${all}M /cluster/reserved
+on node3 dd if=/dev/zero of=/cluster/plain/other bs=1M count=100 conv=fsync 2>/dev/null && fail "another writer has found space"
+as_user node2 dd if=/dev/zero of=/cluster/reserved bs=1M count=$all conv=notrunc,fsync status=none
+on node2 rm -f /cluster/reserved /cluster/plain/other
+eventually 120 "the space is back" holds free_mib -ge $((before - 10))
 
 step "the holes of a file that has spread are reserved too"
 on node2 sh -ec 'dd if=/dev/zero of=/cluster/sparse bs=4M count=2 seek=1 conv=fsync status=none; cfs sync; fallocate -l 40M /cluster/sparse'

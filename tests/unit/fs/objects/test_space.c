@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "fs/objects/space.h"
+#include "fs/quota/room.h"
 
 enum { NODES = 6, MIB = 1 << 20, DISK_MIB = 1000, NOW_MS = 5000 };
 
@@ -189,4 +190,15 @@ Test(space, shards_use_the_reserve_only_where_they_free_space)
 	wish.from = 1;
 	fs.copies = c->fs[0].copies = 1;
 	cr_assert_eq(space_choose_stripe(&space, c, &wish, NOW_MS), 0);
+}
+
+Test(space, the_own_disks_add_what_they_have_when_the_volumes_are_full)
+{
+	const uint64_t mib = MIB;
+	struct room_left own = { 2000 * mib, 280 * mib, 240 * mib, .users = 180 * mib };
+
+	cr_assert_eq(space_with_own(500 * mib, &own, true), 700 * mib);
+	cr_assert_eq(space_with_own(500 * mib, &own, false), 600 * mib);
+	own.fullest_total = 400 * mib;
+	cr_assert_eq(space_with_own(500 * mib, &own, false), 540 * mib);
 }

@@ -8,6 +8,7 @@
 
 #include "cfsd/objects/grace.h"
 #include "cfsd/objects/job.h"
+#include "cfsd/objects/sweep.h"
 #include "cluster/config/config_tier.h"
 #include "common/array.h"
 #include "fs/objects/catalog.h"
@@ -188,6 +189,7 @@ static void end_deletion(struct volume *v, struct collector *c)
 		r = catalog_forget_garbage(&e.keys, &c->objects[c->nr_done + i]);
 	if (job_commit(v, &e, r) < 0 && !(c->objects[c->nr_done].place & PLACE_TIER))
 		v->serving->objects.new_garbage.is_complete = false;
+	sweep_note_deletion(v, c->objects[c->nr_done].place);
 	c->nr_done += c->nr_asked;
 	c->nr_asked = 0;
 }

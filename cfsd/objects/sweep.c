@@ -16,7 +16,13 @@
 #include "common/bytes.h"
 #include "fs/objects/catalog.h"
 
-enum { FIRST_MS = 3600000, RETRY_MS = 600000, DAY_MS = 86400000 };
+enum {
+	FIRST_MS = 3600000,
+	FIRST_CODED_MS =
+		180000, /* The former primary may have left shards on a node that was down. */
+	RETRY_MS = 600000,
+	DAY_MS = 86400000,
+};
 
 static bool may_sweep(const struct config_tier *t)
 {
@@ -185,6 +191,34 @@ static uint64_t count_destroyed(const struct config *c)
 	return config_last_fs_id(c) + c->nr_volumes_made - c->nr_fs;
 }
 
+/* True also if the set is gone. */
+static bool is_whole(const struct config *c, uint32_t place)
+{
+	struct stripe set;
+
+	return !config_stripe_load(c, place, &set) ||
+	       config_stripe_faults(c, &set) >= (int)CODE_M(set.code);
+}
+
+void sweep_note_deletion(struct volume *v, uint32_t place)
+{
+	if (place_is_stripe(place) && !is_whole(v->svc->config, place))
+		v->serving->objects.sweep.has_left_shards = true;
+}
+
+/* The next sweep can delete the shards that were skipped. */
+static bool have_slots_returned(const struct config *c, struct sweep *s)
+{
+	if (!s->has_left_shards || s->version == c->version)
+		return false;
+	s->version = c->version;
+	for (struct stripe set = { 0 }; config_stripe_next(c, &set);)
+		if (!is_whole(c, set.id))
+			return false;
+	s->has_left_shards = false;
+	return true;
+}
+
 void sweep_tick(struct volume *v)
 {
 	const uint64_t now = volume_now_ms(v),
@@ -193,7 +227,10 @@ void sweep_tick(struct volume *v)
 	struct sweep *s = &v->serving->objects.sweep;
 
 	if (!s->due_ms)
-		s->due_ms = now + FIRST_MS;
+		s->due_ms = now +
+			    (job_settings(v)->storage[STORAGE_CODE] ? FIRST_CODED_MS : FIRST_MS);
+	if (have_slots_returned(v->svc->config, s))
+		s->due_ms = now;
 	if (s->has_kept)
 		grace_keep_clock(v);
 	if (s->has_kept && s->grace_sum != sum_graces(v->svc->config))

@@ -9,6 +9,8 @@
 #include "cfsd/volume/volume.h"
 
 void sweep_tick(struct volume *v);
+/* Objects were deleted at PLACE. A stripe set skips the slots whose nodes are down. */
+void sweep_note_deletion(struct volume *v, uint32_t place);
 void sweep_release(struct object_service *s);
 
 #endif

@@ -241,6 +241,8 @@ struct object_service {
 		bool is_listing, has_failed;
 		bool has_kept; /* objects in a tier, because of its settings, */
 		uint64_t grace_sum; /* which were these at its start */
+		bool has_left_shards; /* A deletion has skipped a slot, */
+		uint64_t version; /* and a slot was still missing in this configuration. */
 		struct object_name after;
 		struct wire_writer names;
 		struct job_call call;

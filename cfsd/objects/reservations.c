@@ -99,7 +99,7 @@ void reservations_note(struct request *r, const struct op_env *env)
 
 bool reservations_may_admit(struct request *r, const struct op_env *env)
 {
-	return env->room.debt.exists && request_is_patient(r) &&
+	return (env->room.debt.exists || env->owed) && request_is_patient(r) &&
 	       volume_now_ms(r->v) < r->no_room_ms + RESERVED_SETTLE_MS;
 }
 

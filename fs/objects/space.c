@@ -440,6 +440,21 @@ static uint64_t fill_stripes(struct volume_space *s, const struct config *c,
 	return nr ? fill(s, sets, nr) * CODE_K(code) : 0;
 }
 
+/* A replica that has just come is not asked yet, but a node with one disk leaves no choice. */
+static struct space_disk *likely_disk_of(const struct volume_space *s, uint32_t volume,
+					 uint32_t node)
+{
+	const struct space_node *n = BY_ID_FIND(s->nodes, s->nr_nodes, node);
+
+	return disk_of(s, volume, node) ?: n && n->nr_disks == 1 ? n->disks : NULL;
+}
+
+/* While a replica moves, its volume has one member more than it will fill. */
+static bool is_replaced(const struct config *c, const struct config_fs *volume, uint32_t node)
+{
+	return volume->nr_members > volume->copies && config_fs_is_leaving(c, volume, node);
+}
+
 void space_capacity(struct volume_space *s, const struct config *c, const struct config_fs *fs,
 		    uint32_t code, uint64_t *ret_total, uint64_t *ret_free)
 {
@@ -457,16 +472,18 @@ void space_capacity(struct volume_space *s, const struct config *c, const struct
 	for (size_t i = 0; volumes && i < c->nr_fs; i++) {
 		const struct config_fs *volume = &c->fs[i];
 		struct filling *f = &volumes[i];
+		size_t nr_leaving = 0;
 
 		for (size_t k = 0; space_is_volume_of(volume, fs) && k < volume->nr_members; k++) {
-			d = disk_of(s, volume->id, volume->members[k]);
-			if (!d)
+			d = likely_disk_of(s, volume->id, volume->members[k]);
+			nr_leaving += is_replaced(c, volume, volume->members[k]);
+			if (!d || is_replaced(c, volume, volume->members[k]))
 				continue;
 			f->disks[f->nr_disks++] = d;
 			used += d->nr_users++ ? 0 : d->total - MIN(d->total, d->free);
 		}
 		replicas = MAX(replicas, MIN(f->nr_disks, fs->copies));
-		if (!is_protected(volume, fs) || f->nr_disks < volume->nr_in_sync)
+		if (!is_protected(volume, fs) || f->nr_disks + nr_leaving < volume->nr_in_sync)
 			f->nr_disks = 0;
 		has_open |= is_open(f);
 	}

@@ -60,7 +60,7 @@ eventually 120 "the cluster is healthy" is_healthy
 
 step "without delegations, the primary passes the file on"
 on node1 cfs fs set root ack=copies
-on node6 fallocate -l ${size}M /cluster/file
+on node6 fallocate -l ${size}M /cluster/file || fail "df shows $(free_mib) MiB"
 must_hold free_mib -lt $size
 large node6 write /cluster/file $size
 large node5 read /cluster/file $size

@@ -202,3 +202,16 @@ Test(space, the_own_disks_add_what_they_have_when_the_volumes_are_full)
 	own.fullest_total = 400 * mib;
 	cr_assert_eq(space_with_own(500 * mib, &own, false), 540 * mib);
 }
+
+Test(space, replicas_that_move_leave_the_capacity_as_it_is)
+{
+	for (struct config_fs *fs = c->fs; fs < c->fs + NODES; fs++) {
+		const uint32_t nodes[] = { fs->id, fs->id % NODES + 1, (fs->id + 1) % NODES + 1,
+					   (fs->id + 2) % NODES + 1 };
+
+		config_ids_set(fs->members, &fs->nr_members, CONFIG_MEMBERS_MAX, nodes, 4);
+		config_ids_set(fs->in_sync, &fs->nr_in_sync, CONFIG_MEMBERS_MAX, nodes, 4);
+		fs->leaving[fs->nr_leaving++] = fs->id;
+	}
+	cr_assert_eq(free_mib(), 1800);
+}

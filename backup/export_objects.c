@@ -268,10 +268,13 @@ static bool read_from_stripe(struct export_objects *all, struct cached_object *t
 		return false;
 	shard.object.size = erasure_shard_len(set.code, to->object.size);
 	shards = malloc((size_t)set.width * shard.object.size);
-	for (size_t i = 0; shards && i < set.width; i++) {
-		shard.object.place = set.slots[i] ? set.slots[i]->id : 0;
-		shard.bytes = shards + i * shard.object.size;
-		found[i] = read_from_volume(all, &shard) ? shard.bytes : NULL;
+	for (size_t i = 0; shards && i < set.nr_volumes; i++) {
+		const size_t slot = set.volumes[i]->slot;
+
+		shard.object.place = set.volumes[i]->id;
+		shard.bytes = shards + slot * shard.object.size;
+		if (!found[slot] && read_from_volume(all, &shard))
+			found[slot] = shard.bytes;
 	}
 	for (unsigned skipped = set.width + 1; skipped--;)
 		if (decode(&set, found, skipped, to))

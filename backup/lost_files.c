@@ -26,7 +26,8 @@ struct sought_object {
 	struct sought_id id;
 	uint64_t copy;
 	uint32_t place;
-	unsigned nr_needed, nr_stored; /* shards, or the one object */
+	unsigned nr_needed; /* shards, or the one object */
+	unsigned stored; /* a bit for each slot that has it */
 	bool is_missing;
 	UT_hash_handle hh;
 };
@@ -48,6 +49,7 @@ struct loss_search {
 	struct noted_inode *inodes;
 	uint32_t *places; /* common/by_id.h */
 	size_t nr_places;
+	struct missing_objects known;
 };
 
 static int scan(struct loss_search *ls, uint8_t kind,
@@ -90,9 +92,14 @@ static int note_object(struct loss_search *ls, const struct view_scan *s)
 	return 0;
 }
 
+/* A data volume, a tier, or a volume of a stripe set. */
+struct holder {
+	uint32_t id, place;
+	unsigned nr_needed, slot;
+};
+
 /* False: NAME is behind the filesystem's objects. */
-static bool note_stored(struct loss_search *ls, const char *name, uint32_t place,
-			unsigned nr_needed)
+static bool note_stored(struct loss_search *ls, const char *name, const struct holder *h)
 {
 	struct sought_object *sought;
 	struct wire_object o;
@@ -101,35 +108,15 @@ static bool note_stored(struct loss_search *ls, const char *name, uint32_t place
 	if (!object_name_parse(name, &fs, &o))
 		return true;
 	sought = fs == ls->lf->fs ? find_object(ls, &o) : NULL;
-	if (sought && sought->copy == o.copy && sought->place == place) {
-		sought->nr_needed = nr_needed;
-		sought->nr_stored++;
+	if (sought && sought->copy == o.copy && sought->place == h->place) {
+		sought->nr_needed = h->nr_needed;
+		sought->stored |= 1U << h->slot;
 	}
 	return fs == ls->lf->fs;
 }
 
-static int search_volume(struct loss_search *ls, uint32_t id, uint32_t place, unsigned nr_needed)
-{
-	const struct fs_view *volume = ls->lf->open_volume(ls->lf->ctx, id);
-	struct object_name name = object_name(ls->lf->fs, &(struct wire_object){ 0 });
-
-	if (!volume)
-		return 0;
-
-	VIEW_SCAN(s, volume, KEY_DENTRY(INODE_ROOT, name.text), VIEW_SAME_NUMBER);
-
-	while (view_next(&s)) {
-		size_t len;
-		const char *text = meta_key_name(s.at.key, s.at.klen, &len);
-
-		snprintf(name.text, sizeof(name.text), "%.*s", (int)len, text);
-		if (!note_stored(ls, name.text, place, nr_needed))
-			break;
-	}
-	return s.err;
-}
-
-static int search_tier(struct loss_search *ls, uint32_t place)
+/* A name with a size is that of a damaged shard. */
+static int search_listing(struct loss_search *ls, const struct holder *h, lost_files_list list)
 {
 	struct object_name after = object_name(ls->lf->fs, &(struct wire_object){ 0 });
 	struct wire_writer page = { 0 };
@@ -138,17 +125,41 @@ static int search_tier(struct loss_search *ls, uint32_t place)
 	for (bool has_more = true; !r && has_more; page.len = 0) {
 		struct wire_blob names;
 
-		r = ls->lf->list_tier(ls->lf->ctx, place & ~PLACE_TIER, after.text, &page) ?:
-											     page.err;
+		r = list(ls->lf->ctx, h->id, after.text, &page) ?: page.err;
 		names = wire_blob_of(&page);
 		has_more = false;
 		for (const char *name; !r && (name = object_names_next(&names));) {
-			has_more = note_stored(ls, name, place, 1);
-			snprintf(after.text, sizeof(after.text), "%s", name);
+			has_more = strchr(name, ' ') || note_stored(ls, name, h);
+			snprintf(after.text, sizeof(after.text), "%.*s", (int)strcspn(name, " "),
+				 name);
 		}
 	}
 	wire_writer_release(&page);
 	return r;
+}
+
+static int search_volume(struct loss_search *ls, const struct holder *h)
+{
+	const struct fs_view *volume = ls->lf->open_volume(ls->lf->ctx, h->id);
+	struct object_name name = object_name(ls->lf->fs, &(struct wire_object){ 0 });
+
+	if (!volume)
+		return 0;
+	/* The record of missing objects is full, so it does not have all the damaged ones. */
+	if (place_is_stripe(h->place) && ls->lf->list_shards && ls->known.nr == MISSING_LISTED_MAX)
+		return search_listing(ls, h, ls->lf->list_shards);
+
+	VIEW_SCAN(s, volume, KEY_DENTRY(INODE_ROOT, name.text), VIEW_SAME_NUMBER);
+
+	while (view_next(&s)) {
+		size_t len;
+		const char *text = meta_key_name(s.at.key, s.at.klen, &len);
+
+		snprintf(name.text, sizeof(name.text), "%.*s", (int)len, text);
+		if (!note_stored(ls, name.text, h))
+			break;
+	}
+	return s.err;
 }
 
 static int search_place(struct loss_search *ls, uint32_t place)
@@ -157,13 +168,14 @@ static int search_place(struct loss_search *ls, uint32_t place)
 	int r = 0;
 
 	if (place & PLACE_TIER)
-		return search_tier(ls, place);
+		return search_listing(ls, &(struct holder){ place & ~PLACE_TIER, place, 1 },
+				      ls->lf->list_tier);
 	if (!place_is_stripe(place))
-		return search_volume(ls, place, place, 1);
+		return search_volume(ls, &(struct holder){ place, place, 1 });
 	config_stripe_load(ls->lf->config, place, &set);
-	for (unsigned i = 0; !r && i < set.width; i++)
-		if (set.slots[i])
-			r = search_volume(ls, set.slots[i]->id, place, set.k);
+	for (unsigned i = 0; !r && i < set.nr_volumes; i++)
+		r = search_volume(ls, &(struct holder){ set.volumes[i]->id, place, set.k,
+							set.volumes[i]->slot });
 	return r;
 }
 
@@ -176,29 +188,26 @@ static int confirm_missing(struct loss_search *ls, const struct view_scan *s)
 					       find_object(ls, &e.object);
 
 	if (sought)
-		sought->is_missing = sought->nr_stored < sought->nr_needed &&
+		sought->is_missing = (unsigned)__builtin_popcount(sought->stored) <
+					     sought->nr_needed &&
 				     sought->copy == e.object.copy;
 	return 0;
 }
 
 /* A listing also has the objects that a read has found damaged. */
-static int add_known_missing(struct loss_search *ls)
+static void add_known_missing(struct loss_search *ls)
 {
-	struct missing_objects known;
-	const int r = missing_load(ls->lf->view, &known);
-
-	for (size_t i = 0; !r && i < known.nr; i++) {
-		struct sought_object *sought = find_object(ls, &known.listed[i]);
+	for (size_t i = 0; i < ls->known.nr; i++) {
+		struct sought_object *sought = find_object(ls, &ls->known.listed[i]);
 
 		if (sought)
 			sought->is_missing = true;
 	}
-	return r;
 }
 
 static int find_missing_objects(struct loss_search *ls)
 {
-	int r = scan(ls, META_OBJECT, note_object);
+	int r = missing_load(ls->lf->view, &ls->known) ?: scan(ls, META_OBJECT, note_object);
 
 	for (size_t i = 0; !r && i < ls->nr_places; i++)
 		r = search_place(ls, ls->places[i]);
@@ -424,8 +433,9 @@ static int tell_snapshots(struct loss_search *ls)
 int lost_files_find(struct lost_files *lf)
 {
 	struct loss_search ls = { lf };
-	int r = find_missing_objects(&ls) ?: add_known_missing(&ls);
+	int r = find_missing_objects(&ls);
 
+	add_known_missing(&ls);
 	if (!r)
 		r = scan(&ls, META_MAP_CUT, note_cuts) ?: scan(&ls, META_MAP_ROW, check_row);
 	if (!r && lf->nr_nameless)

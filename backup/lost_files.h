@@ -11,6 +11,10 @@
 
 struct config;
 
+/* Appends the next names behind AFTER. 0 or -errno. */
+typedef int (*lost_files_list)(void *ctx, uint32_t id, const char *after,
+			       struct wire_writer *names);
+
 struct lost_files {
 	uint32_t fs;
 	const struct fs_view *view;
@@ -19,12 +23,12 @@ struct lost_files {
 	/* Gets each name of such a file, from the top of the filesystem. */
 	void (*found)(void *ctx, const char *path);
 	void *ctx;
-	/* Appends a tier's next names behind AFTER. 0 or -errno. NULL: tiers are not checked. */
-	int (*list_tier)(void *ctx, uint32_t id, const char *after, struct wire_writer *names);
+	lost_files_list list_tier; /* NULL: tiers are not checked. */
 	/* Gets each snapshot that keeps removed or overwritten data with a lost part. May be NULL.
 	 */
 	void (*found_snapshot)(void *ctx, const char *name);
 	const struct config *config; /* It has the stripe sets. */
+	lost_files_list list_shards; /* As the message shard_list. May be NULL. */
 	uint64_t nr_named, nr_nameless; /* the result; the latter are removed or of snapshots */
 };
 

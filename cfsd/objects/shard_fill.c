@@ -7,10 +7,13 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "cfsd/disk/witness.h"
 #include "cfsd/objects/job.h"
 #include "cfsd/repair/census.h"
 #include "cfsd/store/damage.h"
+#include "cfsd/volume/commit.h"
 #include "cfsd/volume/data_loss.h"
+#include "cfsd/volume/reply.h"
 #include "cluster/config/config_stripe.h"
 #include "common/log.h"
 #include "fs/inode/dentry.h"
@@ -18,13 +21,17 @@
 
 enum {
 	RETRY_MS = 3000,
+	QUICK_RETRY_MS = 500,
+	QUICK_PASSES = 5,
 	FAILED_MS = 3600000, /* after a pass that nobody waits for */
 	DAY_MS = 86400000,
 	/*
-	 * After a start, which may be from an old disk image, and after a rebuild: a put that began
-	 * before the slot got this volume has ended or failed by then.
+	 * After a start and after a rebuild: a put that began before the slot got this volume has
+	 * ended or failed by then.
 	 */
 	SOON_MS = 3 * TRANSFER_ANSWER_MS,
+	UNDER_WAY_MAX =
+		16, /* So many shards can seem absent because they are being put or deleted. */
 };
 
 static struct shard_fill *state_of(const struct volume *v)
@@ -45,26 +52,30 @@ static void order(struct volume *v, enum config_cmd type, const void *cmd)
 	job_order(v, type, cmd);
 }
 
-/* True: the configuration says so. */
-static bool mark_lacking(struct volume *v, bool lacks)
+/* True: the configuration says so. A volume that lacks shards need not be unchecked. */
+static bool mark(struct volume *v, enum shard_stock stock)
 {
 	const struct config_fs *fs = job_settings(v);
+	const bool is_marked = stock == SHARDS_UNCHECKED ? fs->lacks_shards :
+							   config_shard_stock(fs) == stock;
 
-	if (fs->lacks_shards == lacks)
+	if (is_marked)
 		state_of(v)->order_at_ms = 0;
 	else
 		order(v, CMD_shard_set_lacking,
-		      &(struct cmd_shard_set_lacking){ fs->id, fs->epoch, lacks });
-	return fs->lacks_shards == lacks;
+		      &(struct cmd_shard_set_lacking){ fs->id, fs->epoch, stock });
+	return is_marked;
 }
 
 /* With unreadable metadata it cannot tell what it has. It serves the rest while the set needs it.
  */
 static void start_anew(struct volume *v)
 {
+	const struct config *c = v->svc->config;
 	const struct config_fs *fs = job_settings(v);
 
-	if (mark_lacking(v, true) && config_shard_is_spare(v->svc->config, fs))
+	if (mark(v, SHARDS_LACKING) && config_shard_is_spare(c, fs) &&
+	    !config_shard_is_former(c, fs))
 		order(v, CMD_shard_make,
 		      &(struct cmd_shard_make){ fs->stripe, fs->slot, fs->id, fs->server });
 }
@@ -75,7 +86,7 @@ static unsigned nr_whole_siblings(const struct volume *v)
 	unsigned nr = 0;
 
 	while ((other = config_next_sibling(v->svc->config, job_settings(v), other)))
-		nr += !other->lacks_shards;
+		nr += config_shard_stock(other) != SHARDS_LACKING;
 	return nr;
 }
 
@@ -108,17 +119,34 @@ static void release_job(struct fill_job *job)
 	*job = (struct fill_job){ 0 };
 }
 
-static void call_own_volume(struct volume *v, struct fill_job *job, enum object_verb verb)
+/* The name of a draft belongs to the same filesystem, whose sweep finds it after a crash. */
+static void put_shard(struct volume *v, struct fill_job *job)
 {
-	const struct wire_blob name = { job->name.text, sizeof(job->name.text) };
-	const struct object_request rq = { .verb = verb,
-					   .place = v->fs,
-					   .name = job->name,
-					   .data = verb == OBJECT_PUT ? wire_blob_of(&job->shard) :
-									name };
+	struct object_service *s = &v->serving->objects;
+	struct wire_object o;
+	uint32_t fs;
 
-	job->verb = verb;
-	job_call_start(v, &job->call, &rq);
+	job->stored = job->name;
+	if (job->replaces && object_name_parse(job->name.text, &fs, &o))
+		job->stored = object_name(fs, &(struct wire_object){ s->writer, ++s->last_number });
+	job->verb = OBJECT_PUT;
+	job_call_start(v, &job->call,
+		       &(struct object_request){ .verb = OBJECT_PUT,
+						 .place = v->fs,
+						 .name = job->stored,
+						 .data = wire_blob_of(&job->shard) });
+}
+
+static int replace_by_draft(struct volume *v, const struct fill_job *job)
+{
+	const struct msg_rename_req req = { .parent = INODE_ROOT,
+					    .entry = job->stored.text,
+					    .new_parent = INODE_ROOT,
+					    .new_entry = job->name.text };
+	struct msg_rename_rep rep = { 0 };
+	struct op_env env = commit_env(v);
+
+	return commit_txn(v, op_execute(&env, MSG_rename, &req, &rep, &v->txn));
 }
 
 static void begin_job(struct volume *v, struct fill_job *job, const char *name, bool replaces)
@@ -144,28 +172,27 @@ static void count_read(struct volume *v, size_t shard_len)
 		job_count(v, s.k * shard_len);
 }
 
-/* A damaged shard goes only when its replacement is at hand. If none is, its damage stays known. */
+/* Reads may need the intact blocks of a damaged shard. So it stays until a draft is durable. */
 static void advance_job(struct volume *v, struct fill_job *job)
 {
 	struct shard_fill *f = state_of(v);
-	const int r = job->call.status;
+	int r = job->call.status;
 
 	if (!r && job->verb == OBJECT_REBUILD) {
 		job->shard = job->call.result;
 		wire_writer_init(&job->call.result);
 		count_read(v, job->shard.len);
-		call_own_volume(v, job, job->replaces ? OBJECT_DELETE : OBJECT_PUT);
+		put_shard(v, job);
 		return;
 	}
-	if (!r && job->verb == OBJECT_DELETE) {
-		call_own_volume(v, job, OBJECT_PUT);
-		return;
-	}
+	if (!r && job->replaces)
+		r = replace_by_draft(v, job);
 	if (job->verb == OBJECT_REBUILD && (r == -ENOENT || r == -EIO))
 		f->nr_lost += r == -EIO && !job->replaces;
 	else if (r < 0 && r != -EEXIST)
 		f->error = -r;
 	f->nr_rebuilt += !r;
+	f->nr_absent += !r && !job->replaces;
 	release_job(job);
 }
 
@@ -232,7 +259,8 @@ static void begin_pass(struct volume *v, struct shard_fill *f, uint64_t loss, un
 	f->loss = loss;
 	f->was_lacking = job_settings(v)->lacks_shards;
 	f->after = (struct object_name){ 0 };
-	f->nr_rebuilt = f->nr_lost = 0;
+	f->has_lost_data = f->was_lacking && causes;
+	f->nr_rebuilt = f->nr_absent = f->nr_lost = 0;
 	f->error = 0;
 	list_next(v, f);
 }
@@ -240,7 +268,7 @@ static void begin_pass(struct volume *v, struct shard_fill *f, uint64_t loss, un
 /* A put or a deletion that is under way looks like a loss, so only a second pass believes it. */
 static void end_pass(struct volume *v, struct shard_fill *f)
 {
-	const bool is_in_doubt = f->was_lacking && f->nr_lost && !f->had_lost;
+	const bool is_in_doubt = f->has_lost_data && f->nr_lost && !f->had_lost;
 
 	f->is_running = false;
 	f->had_lost = f->nr_lost;
@@ -250,19 +278,25 @@ static void end_pass(struct volume *v, struct shard_fill *f)
 			 v->name, f->nr_rebuilt);
 	if (f->nr_rebuilt && !f->error && !store_meta(v->store)->unreadable)
 		store_forget_read_errors(v->store);
-	if (f->error && f->was_lacking && job_may_log(v, &v->serving->objects.logged_ms))
+	if (f->error && config_shard_stock(job_settings(v)) == SHARDS_LACKING &&
+	    job_may_log(v, &v->serving->objects.logged_ms))
 		log_warn("fs", "%s: cannot rebuild all its shards yet: %s. See 'cfs status'",
 			 v->name, strerror(f->error));
 	if (f->error || is_in_doubt) {
-		f->retry_at_ms = volume_now_ms(v) + RETRY_MS;
+		/* After a start of all nodes, the other slots are served a moment later. */
+		f->retry_at_ms = volume_now_ms(v) + (f->nr_passes < QUICK_PASSES && f->error ?
+							     QUICK_RETRY_MS :
+							     RETRY_MS);
 		f->due_ms = volume_now_ms(v) + FAILED_MS;
 		return;
 	}
-	if (f->was_lacking && f->nr_lost)
+	if (f->has_lost_data && f->nr_lost)
 		data_loss_note_beyond_code(v);
 	data_loss_settle(v, f->loss);
 	f->filled_loss = f->loss;
 	f->is_filled = f->was_lacking;
+	f->is_checked = true;
+	witness_note_replicating(store_witness(v->store));
 	f->due_ms = volume_now_ms(v) + (f->was_lacking ? SOON_MS : DAY_MS);
 }
 
@@ -271,6 +305,8 @@ static void continue_pass(struct volume *v, struct shard_fill *f)
 	for (struct fill_job *job = f->jobs; job < f->jobs + FILL_JOBS; job++)
 		if (job->is_running && !job->call.call)
 			advance_job(v, job);
+	if (f->nr_absent > (f->was_lacking ? 0 : UNDER_WAY_MAX) && mark(v, SHARDS_LACKING))
+		f->was_lacking = true;
 	if (f->is_listing && !f->list.call)
 		take_page(f);
 	if (!f->is_listing)
@@ -306,11 +342,14 @@ void shard_fill_step(struct volume *v)
 	}
 	if (causes && loss != f->filled_loss) {
 		f->is_filled = false;
-		if (!mark_lacking(v, true))
+		if (!mark(v, SHARDS_LACKING))
 			return;
 	}
+	/* The volume has one replica, so only the other slots can show that it is an old image. */
+	if (shard_fill_is_unchecked(v) && !mark(v, SHARDS_UNCHECKED))
+		return;
 	if (f->is_filled) {
-		f->is_filled = !mark_lacking(v, false);
+		f->is_filled = !mark(v, SHARDS_WHOLE);
 		return;
 	}
 	if (now >= f->retry_at_ms && (job_settings(v)->lacks_shards || now >= f->due_ms))
@@ -324,6 +363,27 @@ bool shard_fill_is_busy(const struct volume *v)
 	const struct config_fs *fs = job_settings(v);
 
 	return state_of(v)->is_running || (fs && fs->lacks_shards);
+}
+
+void shard_fill_serve_list(struct request *r)
+{
+	const struct msg_shard_list_req *req = r->msg;
+	struct msg_shard_list_rep *rep = r->rep;
+	VIEW_SCAN(s, store_view(r->v->store), meta_key_behind(KEY_DENTRY(INODE_ROOT, req->after)),
+		  VIEW_SAME_NUMBER);
+
+	for (size_t nr = 0, len; nr < OBJECT_NAMES_MAX && view_next(&s); nr++) {
+		const char *text = meta_key_name(s.at.key, s.at.klen, &len);
+		struct object_name name;
+
+		snprintf(name.text, sizeof(name.text), "%.*s", (int)len, text);
+		wire_put_bytes(&r->scratch, text, len);
+		if (find_shard(r->v, name.text) != SHARD_GOOD)
+			wire_put_bytes(&r->scratch, " 0", 2);
+		s.err = wire_put_bytes(&r->scratch, "", 1);
+	}
+	rep->names = wire_blob_of(&r->scratch);
+	reply_when_committed(r, s.err);
 }
 
 void shard_fill_release(struct object_service *s)

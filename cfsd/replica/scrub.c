@@ -837,6 +837,8 @@ static char *describe(struct volume *v, const struct scrub *sc, const char *sche
 	json_object_set_new(object, "unreadable",
 			    json_boolean(store_is_unreadable(v->store) || sc->was_unreadable));
 	json_object_set_new(object, "sync_failed", json_boolean(v->sync_failed));
+	if (shard_fill_is_unchecked(v))
+		json_object_set_new(object, "shards_unchecked", json_true());
 	if (sc->objects_alone || sc->has_checked_alone)
 		json_object_set_new(object, "objects_checked", json_boolean(!sc->objects_alone));
 	if (v->serving->snapshots.table)

@@ -8,6 +8,7 @@
 #include <utlist.h>
 
 #include "cfsd/objects/fetch.h"
+#include "cfsd/objects/shard_fill.h"
 #include "cfsd/objects/spreading.h"
 #include "cfsd/quota/cap_io.h"
 #include "cfsd/replica/catch_up.h"
@@ -74,6 +75,7 @@ static const struct message_kind kinds[] = {
 	{ .type = MSG_scrub_control, .needs = NEEDS_ADMISSION, .run = run_scrub_control },
 	{ .type = MSG_snapshot_control, .needs = NEEDS_ADMISSION, .run = snapshot_control },
 	{ .type = MSG_spread_stat, .needs = NEEDS_ADMISSION, .run = spreading_stat },
+	{ .type = MSG_shard_list, .needs = NEEDS_ADMISSION, .run = shard_fill_serve_list },
 	{ .type = MSG_object_space, .handle = spreading_serve_space },
 	{ .type = MSG_object_get, .handle = replica_read_object },
 	{ .type = MSG_scrub_blocks, .handle = scrub_serve_blocks },

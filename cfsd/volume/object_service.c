@@ -4,6 +4,8 @@
 #include <errno.h>
 #include <sys/param.h>
 
+#include "cfsd/disk/witness.h"
+#include "cfsd/volume/volume.h"
 #include "cluster/config/config_stripe.h"
 #include "common/array.h"
 #include "fs/objects/catalog.h"
@@ -105,4 +107,11 @@ int shard_fill_await(struct shard_fill *f, uint64_t *ticket, uint64_t now_ms)
 	if (f->nr_passes < *ticket || f->is_running || f->is_filled)
 		return 0;
 	return f->error ? -EAGAIN : 1;
+}
+
+bool shard_fill_is_unchecked(const struct volume *v)
+{
+	return repl_config(v->repl)->stripe && v->svc->config->level >= CONFIG_TWINS_LEVEL &&
+	       !v->serving->objects.fill.is_checked &&
+	       !witness_is_continuous(store_witness(v->store));
 }

@@ -125,10 +125,13 @@ struct packer {
 struct shard_fill {
 	bool is_running, is_listing, has_listed_all;
 	bool was_lacking; /* when the pass began */
+	bool has_lost_data; /* and the volume had recorded a loss, or was new */
+	bool is_checked; /* A pass has succeeded since the serving began. */
 	bool is_filled; /* The configuration still has to hear of that. */
 	bool had_lost; /* in the pass before */
 	int error; /* of the last pass */
 	uint64_t nr_passes, nr_rebuilt, nr_lost;
+	uint64_t nr_absent; /* those of the rebuilt shards that were not just damaged */
 	uint64_t loss, filled_loss; /* numbers of data_loss.h: when the pass began; dealt with */
 	uint64_t due_ms, retry_at_ms, order_at_ms;
 	struct object_name after;
@@ -138,6 +141,7 @@ struct shard_fill {
 		bool is_running, replaces;
 		enum object_verb verb; /* of `call` */
 		struct object_name name;
+		struct object_name stored; /* the same, or that of a draft if it replaces a shard */
 		struct job_call call;
 		struct wire_writer shard;
 	} jobs[FILL_JOBS];
@@ -264,5 +268,7 @@ bool repacker_note(struct repacker *p, const struct catalog_entry *entry);
  * pass has ended, then 1, or -EAGAIN if it could not reach enough slots.
  */
 int shard_fill_await(struct shard_fill *f, uint64_t *ticket, uint64_t now_ms);
+/* Is V a shard volume that may be an old image, and that no pass has compared with its set? */
+bool shard_fill_is_unchecked(const struct volume *v);
 
 #endif

@@ -77,7 +77,7 @@ static bool describe(const struct cli_node *n, const struct usages *all, const s
 	else
 		fs_describe(n, all, fs, ret_text);
 	if (!*ret_text && fs->lacks_shards)
-		snprintf(ret_text, FS_LINE_MAX, "its shards are being rebuilt");
+		snprintf(ret_text, FS_LINE_MAX, "its shards are being %s", fs->is_unchecked ? "checked" : "rebuilt");
 	if (!*ret_text)
 		fs_data_describe(data, ret_text);
 	return is_out;

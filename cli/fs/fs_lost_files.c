@@ -6,6 +6,7 @@
 
 #include "backup/lost_files.h"
 #include "cli/fs/fs.h"
+#include "cli/lib/ask.h"
 #include "cli/lib/integrity.h"
 #include "cli/recovery/remote_keys.h"
 #include "cli/tier/tier.h"
@@ -13,6 +14,8 @@
 #include "cluster/config/config_stripe.h"
 #include "common/escape.h"
 #include "fs/inode/inode.h"
+
+enum { ASK_MS = 10000 };
 
 struct volume_reader {
 	struct remote_keys keys;
@@ -50,6 +53,19 @@ static int list_tier(void *ctx, uint32_t id, const char *after, struct wire_writ
 	return !t || tier_list_objects(n, t, after, names) ? 0 : -EHOSTUNREACH;
 }
 
+static int list_shards(void *ctx, uint32_t id, const char *after, struct wire_writer *names)
+{
+	const struct cli_node *n = ((struct volume_reader *)ctx)->keys.node;
+	const struct config_fs *fs = config_fs_by_id(n->config, id);
+	const struct config_node *primary = fs ? config_node_by_id(n->config, fs->server) : NULL;
+	_cleanup_free_ struct msg_shard_list_rep *rep = NULL;
+
+	if (!primary)
+		return -EREMCHG;
+	return cli_ask_node(n, primary, PORT_FILES, MSG_shard_list, &(struct msg_shard_list_req){ id, fs->epoch, after }, ASK_MS, (void *)&rep) ?:
+		       wire_put_bytes(names, rep->names.p, rep->names.len);
+}
+
 static void print_path(void *ctx, const char *path)
 {
 	(void)ctx;
@@ -74,6 +90,27 @@ static int explain_empty_list(const struct data_account *account)
 	return 1;
 }
 
+/*
+ * Objects that are recorded as missing may have been put back, and shard volumes may have found
+ * damage since the last check. A check waits for the salvage only of what an earlier one has found.
+ */
+static void check_objects(struct cli_node *n, uint32_t id, struct data_report *data)
+{
+	const struct data_account *a = &data->account;
+	uint64_t known = 0;
+
+	for (int round = 0; round < 2; round++) {
+		const struct config_fs *fs = config_fs_by_id(n->config, id);
+
+		if (!fs || data_report_ask(n, fs, data))
+			return;
+		if (a->missing <= known && (round || !a->coded || a->coded_faults < 0))
+			return;
+		known = a->missing;
+		fs_check_objects(n, &(struct integrity){ .fs = id });
+	}
+}
+
 int fs_lost_files(struct cli_node *n, const struct fs_args *a)
 {
 	const struct config_fs *fs = fs_find_own(n, a->words[0]);
@@ -87,9 +124,8 @@ int fs_lost_files(struct cli_node *n, const struct fs_args *a)
 
 	if (!fs)
 		return 1;
-	/* Objects that are recorded as missing may have been put back. */
-	if (!data_report_ask(n, fs, &data) && data.account.missing)
-		fs_check_objects(n, &(struct integrity){ .fs = lf.fs });
+	check_objects(n, lf.fs, &data);
+	lf.list_shards = n->config->level >= CONFIG_TWINS_LEVEL ? list_shards : NULL;
 	lf.config = c = config_ref(n->config);
 	remote_keys_init(&keys, n, lf.fs);
 	r = n->config->level < CONFIG_SPREAD_LEVEL ? 0 : lost_files_find(&lf);

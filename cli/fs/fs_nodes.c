@@ -241,10 +241,18 @@ static bool tell_cost(const struct cli_node *n, const struct config_fs *fs, cons
 	return !config_fs_in_sync(fs, node->id) || peer || node_is_up(n->config, stale);
 }
 
+static bool has_unchecked_sibling(const struct config *c, const struct config_fs *fs)
+{
+	for (const struct config_fs *other = NULL; (other = config_next_sibling(c, fs, other));)
+		if (other->is_unchecked && config_shard_is_usable(c, other))
+			return true;
+	return false;
+}
+
 static bool may_give_up(const struct cli_node *n, const struct fs_args *a, const struct config_node *node)
 {
 	size_t nr_volumes = 0, nr_safe = 0;
-	bool possible = true;
+	bool possible = true, is_unchecked = false;
 	DATA_REPORTS(data);
 
 	if (node->state != NODE_DOWN && node->state != NODE_NEVERUP) {
@@ -260,6 +268,7 @@ static bool may_give_up(const struct cli_node *n, const struct fs_args *a, const
 		nr_volumes += fs->is_data;
 		if (fs->is_data && (!config_fs_in_sync(fs, node->id) || config_shard_is_spare(n->config, fs))) {
 			nr_safe++;
+			is_unchecked |= has_unchecked_sibling(n->config, fs);
 			continue;
 		}
 		possible &= tell_cost(n, fs, node);
@@ -268,6 +277,8 @@ static bool may_give_up(const struct cli_node *n, const struct fs_args *a, const
 	}
 	if (nr_volumes)
 		printf("  %zu of its %zu data volumes lose nothing.\n", nr_safe, nr_volumes);
+	if (is_unchecked)
+		printf("  That relies on shards that are not checked yet (see cfs fs volumes). If their node has returned from an old disk image, files may be LOST.\n");
 	if (!possible || a->yes)
 		return possible;
 	return cli_confirm("node", "If the node can still be started, start it instead: then nothing is lost.", node->name);

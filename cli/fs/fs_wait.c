@@ -8,6 +8,7 @@
 #include "cli/fs/fs.h"
 #include "cli/lib/units.h"
 #include "cli/status/disks.h"
+#include "cluster/config/config_stripe.h"
 #include "common/clock.h"
 
 enum { SHOW_MS = 1000 };
@@ -62,7 +63,9 @@ static void describe_unsettled(const struct cli_node *n, const struct usages *al
 
 	for (size_t i = 0; i < fs->nr_members; i++)
 		staying += !config_fs_is_leaving(n->config, fs, fs->members[i]);
-	if (fs->stripe && !node_is_up(n->config, fs->server))
+	if (config_shard_is_former(n->config, fs))
+		snprintf(text, FS_LINE_MAX, "stays until another volume has rebuilt its shards");
+	else if (fs->stripe && !node_is_up(n->config, fs->server))
 		snprintf(text, FS_LINE_MAX, "waits for %s, which is down, or for a node that can take its slot", fs_node_name(n, fs->server));
 	else if (!node_is_up(n->config, fs->server))
 		snprintf(text, FS_LINE_MAX, "waits for its server %s, which is down", fs_node_name(n, fs->server));

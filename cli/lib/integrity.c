@@ -109,6 +109,7 @@ int integrity_parse(struct integrity *it, const char *text, size_t len)
 	new.is_unreadable = json_is_true(json_object_get(state, "unreadable"));
 	if (new.last.started_s && !json_is_true(json_object_get(state, "files_checked")))
 		new.last.incomplete_steps++;
+	new.has_unchecked_shards = json_is_true(json_object_get(state, "shards_unchecked"));
 	new.has_failed_sync = json_is_true(json_object_get(state, "sync_failed"));
 	json_decref(state);
 	if (is_good)

@@ -85,6 +85,7 @@ struct integrity {
 	} space;
 	bool is_checking_objects, has_checked_objects; /* for SCRUB_CHECK_OBJECTS */
 	bool is_unreadable; /* a part of the server's replica */
+	bool has_unchecked_shards; /* It may have returned from an old disk image. */
 	bool has_failed_sync; /* so every fsync fails */
 	struct replica_damage replicas[CONFIG_MEMBERS_MAX];
 	size_t nr_replicas;

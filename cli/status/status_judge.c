@@ -374,8 +374,11 @@ static void judge_unchecked(struct status *s)
 	for (size_t i = 0; s->integrity && s->verdict == STATUS_HEALTHY && i < s->config->nr_fs;
 	     i++) {
 		const struct integrity *it = &s->integrity[i];
-		const int err = it->err ?: i < s->data.nr ? s->data.v[i].err : 0;
+		int err = it->err ?: i < s->data.nr ? s->data.v[i].err : 0;
 
+		/* It has only just started, and the configuration does not show that yet. */
+		if (!err && it->has_unchecked_shards && !s->config->fs[i].lacks_shards)
+			err = -EAGAIN;
 		if (it->fs && err && err != -ENOSYS)
 			report(s, STATUS_DEGRADED, "no_answer", ABOUT(.filesystem = it->name),
 			       json_string(READ_SERVER_LOG),

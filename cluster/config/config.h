@@ -138,7 +138,8 @@ struct config_fs {
 	/* Of a shard volume (storage/config_stripe.h), whose `storage` has the class and the code of its set. */
 	uint32_t stripe; /* 0: it is none */
 	uint8_t slot;
-	bool lacks_shards; /* It is being filled. */
+	bool lacks_shards; /* It is being filled or checked. */
+	bool is_unchecked; /* With lacks_shards: it had all shards, and none is known to be gone. */
 };
 
 /* Data volumes have ids of their own and no tags: file handles and inode32.h need low ids for the other filesystems. */

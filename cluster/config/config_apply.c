@@ -245,6 +245,8 @@ int apply_node_set_state(struct config *c, const struct cmd_node_set_state *cmd)
 	if (!node_state_may_follow(n->state, cmd->state))
 		return -EINVAL;
 	n->state = cmd->state;
+	if (n->state == NODE_COMINGUP)
+		apply_doubt_shards(c, n->id);
 	return 0;
 }
 

@@ -50,6 +50,8 @@ void apply_remove_fs(struct config *c, uint32_t id);
 bool apply_has_volume_ids(const struct config *c, size_t nr);
 /* NEW has its members, its server and its settings. Returns its id, or -ENOMEM. */
 int apply_add_volume(struct config *c, struct config_fs new);
+/* NODE has been away, so its shard volumes are unchecked. */
+void apply_doubt_shards(struct config *c, uint32_t node);
 void apply_take_out(struct config_fs *fs, uint32_t node);
 
 #endif

@@ -126,6 +126,29 @@ int apply_stripe_retire(struct config *c, const struct cmd_stripe_retire *cmd)
 	return 0;
 }
 
+static void doubt(struct config_fs *volume)
+{
+	volume->is_unchecked |= !volume->lacks_shards;
+	volume->lacks_shards = true;
+}
+
+void apply_doubt_shards(struct config *c, uint32_t node)
+{
+	for (size_t i = 0; c->level >= CONFIG_TWINS_LEVEL && i < c->nr_fs; i++)
+		if (c->fs[i].stripe && c->fs[i].server == node)
+			doubt(&c->fs[i]);
+}
+
+/* Without room, the newest twin goes. It has never been whole. */
+static bool has_room_for_twin(const struct config *c, const struct stripe *s, uint8_t slot)
+{
+	unsigned nr = 0;
+
+	for (unsigned i = 0; i < s->nr_volumes; i++)
+		nr += s->volumes[i]->slot == slot;
+	return c->level >= CONFIG_TWINS_LEVEL && nr < SLOT_VOLUMES_MAX && c->nr_fs < CONFIG_FS_MAX;
+}
+
 int apply_shard_make(struct config *c, const struct cmd_shard_make *cmd)
 {
 	struct config_fs new;
@@ -140,16 +163,25 @@ int apply_shard_make(struct config *c, const struct cmd_shard_make *cmd)
 	if (!config_node_stores(c, cmd->node))
 		return -ENODEV;
 	new = shard_volume(&s, cmd->slot, cmd->node);
-	for (unsigned i = 0; i < s.width; i++)
-		if (i != cmd->slot && s.slots[i] && config_fs_is_member(s.slots[i], cmd->node))
+	for (unsigned i = 0; i < s.nr_volumes; i++)
+		if (s.volumes[i]->slot != cmd->slot && config_fs_is_member(s.volumes[i], cmd->node))
 			return -EEXIST;
 	if (!config_shard_is_spare(c, &new))
 		return -ENOTEMPTY;
 	if (!apply_has_volume_ids(c, 1) || (!cmd->former && c->nr_fs == CONFIG_FS_MAX))
 		return -ENOSPC;
-	if (cmd->former)
+	if (cmd->former && has_room_for_twin(c, &s, cmd->slot))
+		doubt((struct config_fs *)s.slots[cmd->slot]);
+	else if (cmd->former)
 		apply_remove_fs(c, cmd->former);
 	return apply_add_volume(c, new);
+}
+
+static void remove_twins(struct config *c, uint32_t stripe, uint8_t slot, uint32_t kept)
+{
+	for (size_t i = c->nr_fs; i--;)
+		if (c->fs[i].stripe == stripe && c->fs[i].slot == slot && c->fs[i].id != kept)
+			apply_remove_fs(c, c->fs[i].id);
 }
 
 int apply_shard_set_lacking(struct config *c, const struct cmd_shard_set_lacking *cmd)
@@ -160,6 +192,13 @@ int apply_shard_set_lacking(struct config *c, const struct cmd_shard_set_lacking
 		return -ENOENT;
 	if (fs->epoch != cmd->expected)
 		return -EAGAIN;
+	if (cmd->lacks == SHARDS_UNCHECKED && c->level >= CONFIG_TWINS_LEVEL) {
+		doubt(fs);
+		return 0;
+	}
 	fs->lacks_shards = cmd->lacks;
+	fs->is_unchecked = false;
+	if (!fs->lacks_shards)
+		remove_twins(c, fs->stripe, fs->slot, fs->id);
 	return 0;
 }

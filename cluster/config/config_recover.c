@@ -77,6 +77,7 @@ static void start_empty(struct config *c, struct config_fs *fs)
 {
 	fs->epoch = FIRST_EPOCH;
 	fs->lacks_shards = fs->stripe;
+	fs->is_unchecked = false;
 	fs->stale_epoch = !fs->is_data && config_recover_has_objects(c) ? CONFIG_RECOVER_EMPTIED :
 									  0;
 	for (size_t i = 0; i < c->nr_fs; i++)

@@ -102,7 +102,7 @@ unsigned config_rack_mates(const struct config *c, const struct config_fs *fs, u
 		return 0;
 	nr = members_in_rack(c, fs, n, except);
 	for (const struct config_fs *other = NULL; (other = config_next_sibling(c, fs, other));)
-		nr += members_in_rack(c, other, n, except);
+		nr += config_shard_is_former(c, other) ? 0 : members_in_rack(c, other, n, except);
 	return nr;
 }
 

@@ -47,7 +47,7 @@ bool config_storage_is_valid(unsigned setting, uint32_t value)
 
 /* ---- bytes: a bit for each setting that is not 0, and then their values ---- */
 
-enum { HAS_STRIPE = 0x80 }; /* The set, the slot and `lacks_shards` follow the values. */
+enum { HAS_STRIPE = 0x80 }; /* The set, the slot and the enum shard_stock follow the values. */
 
 static uint8_t mask_of(const struct config_fs *fs)
 {
@@ -73,7 +73,7 @@ void config_storage_put(struct wire_writer *w, const struct config_fs *fs)
 		return;
 	wire_put_u32(w, &fs->stripe);
 	wire_put_u8(w, &fs->slot);
-	wire_put_u8(w, &(uint8_t){ fs->lacks_shards });
+	wire_put_u8(w, &(uint8_t){ config_shard_stock(fs) });
 }
 
 static bool get_stripe(struct wire_reader *r, struct config_fs *fs)
@@ -85,8 +85,9 @@ static bool get_stripe(struct wire_reader *r, struct config_fs *fs)
 	    wire_get_u8(r, &lacks) < 0)
 		return false;
 	fs->lacks_shards = lacks;
+	fs->is_unchecked = lacks == SHARDS_UNCHECKED;
 	return fs->is_data && place_is_stripe(fs->stripe) && code_is_valid(code) &&
-	       fs->slot < CODE_WIDTH(code) && lacks <= 1;
+	       fs->slot < CODE_WIDTH(code) && lacks <= SHARDS_UNCHECKED;
 }
 
 int config_storage_get(struct wire_reader *r, struct config_fs *fs)

@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "cluster/config/config_node.h"
+#include "common/bytes.h"
 
 /* ---- sets ---- */
 
@@ -18,6 +19,8 @@ bool config_stripe_load(const struct config *c, uint32_t id, struct stripe *ret_
 		s.code = fs->storage[STORAGE_CODE];
 		s.disk_class = config_fs_class(fs);
 		s.slots[fs->slot] = fs;
+		if (s.nr_volumes < ARRAY_LEN(s.volumes))
+			s.volumes[s.nr_volumes++] = fs;
 	}
 	s.k = CODE_K(s.code);
 	s.width = CODE_WIDTH(s.code);
@@ -66,6 +69,31 @@ bool config_shard_is_ready(const struct config *c, const struct config_fs *volum
 	return volume && !volume->lacks_shards && node_is_up(c, volume->server);
 }
 
+bool config_shard_is_usable(const struct config *c, const struct config_fs *volume)
+{
+	return volume && config_shard_stock(volume) != SHARDS_LACKING &&
+	       node_is_up(c, volume->server);
+}
+
+bool config_shard_is_former(const struct config *c, const struct config_fs *volume)
+{
+	for (const struct config_fs *fs = c->fs + c->nr_fs;
+	     volume->lacks_shards && fs-- > c->fs && fs->id > volume->id;)
+		if (fs->stripe == volume->stripe && fs->slot == volume->slot)
+			return true;
+	return false;
+}
+
+/* Among twins only the oldest can be usable. */
+static unsigned nr_usable(const struct config *c, const struct stripe *s)
+{
+	unsigned nr = 0;
+
+	for (unsigned i = 0; i < s->nr_volumes; i++)
+		nr += config_shard_is_usable(c, s->volumes[i]);
+	return nr;
+}
+
 /* Slots share a node only after cfs recover. The nodes with the most are taken to fail first. */
 int config_stripe_faults(const struct config *c, const struct stripe *s)
 {
@@ -90,15 +118,21 @@ int config_stripe_faults(const struct config *c, const struct stripe *s)
 		nr_ready -= *most;
 		*most = 0;
 	}
-	return faults;
+	return faults < 0 && s->k && nr_usable(c, s) >= s->k ? 0 : faults;
 }
 
 bool config_shard_is_spare(const struct config *c, const struct config_fs *volume)
 {
 	unsigned nr = 0;
 
-	for (const struct config_fs *other = NULL; (other = config_next_sibling(c, volume, other));)
-		nr += config_shard_is_ready(c, other) && other->server != volume->server;
+	for (const struct config_fs *fs = c->fs; volume->stripe && fs < c->fs + c->nr_fs; fs++) {
+		if (fs->stripe != volume->stripe || fs->server == volume->server ||
+		    !config_shard_is_usable(c, fs))
+			continue;
+		if (fs->slot == volume->slot && fs->is_unchecked)
+			return true;
+		nr += fs->slot != volume->slot;
+	}
 	return volume->stripe && nr >= CODE_K(volume->storage[STORAGE_CODE]);
 }
 

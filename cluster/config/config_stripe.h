@@ -3,6 +3,9 @@
  * A *stripe set* has a *slot* for each shard of an erasure code. Each slot is a data volume with
  * one replica, a *shard volume*, and no two are on the same node. The configuration has only the
  * volumes; this file puts the sets together from them. docs/design/coding.md has the design.
+ *
+ * While a slot is rebuilt, its former volumes stay beside the new one. These *twins* all have the
+ * flag `lacks_shards`. The first that proves to have all shards stays, and the others go.
  */
 #ifndef CFS_CLUSTER_CONFIG_STRIPE_H
 #define CFS_CLUSTER_CONFIG_STRIPE_H
@@ -10,6 +13,22 @@
 #include "cluster/config/config_storage.h"
 
 enum { CODE_WIDTH_MAX = CODE_K_MAX + CODE_M_MAX, CODE_AUTO_NODES = 4, CODE_TEXT_LEN = 12 };
+/* From that level on a slot can have twins, and a volume can be unchecked. */
+enum { CONFIG_TWINS_LEVEL = 11, SLOT_VOLUMES_MAX = 3 };
+
+/* What a shard volume has. The values are wire and disk format. */
+enum shard_stock {
+	SHARDS_WHOLE = 0,
+	SHARDS_LACKING = 1,
+	SHARDS_UNCHECKED = 2, /* It was whole, but may have returned from an old disk image. */
+};
+
+static inline enum shard_stock config_shard_stock(const struct config_fs *volume)
+{
+	if (volume->is_unchecked)
+		return SHARDS_UNCHECKED;
+	return volume->lacks_shards ? SHARDS_LACKING : SHARDS_WHOLE;
+}
 
 /* The id of a set is this bit with the number of its first volume. It is a place of objects. */
 #define PLACE_STRIPE (UINT32_C(1) << 30)
@@ -29,7 +48,9 @@ struct stripe {
 	uint32_t id, code;
 	unsigned k, width;
 	enum disk_class disk_class;
-	const struct config_fs *slots[CODE_WIDTH_MAX]; /* NULL: the slot is empty */
+	const struct config_fs *slots[CODE_WIDTH_MAX]; /* the newest volumes; NULL: it is empty */
+	const struct config_fs *volumes[CODE_WIDTH_MAX * SLOT_VOLUMES_MAX]; /* all, oldest first */
+	unsigned nr_volumes;
 };
 
 /* False: C has no such set. */
@@ -40,9 +61,16 @@ bool config_stripe_was_destroyed(const struct config *c, uint32_t id);
 
 /* Does the slot have all its shards, on a node that is up? VOLUME may be NULL. */
 bool config_shard_is_ready(const struct config *c, const struct config_fs *volume);
-/* How many more nodes may fail before objects cannot be read. -1: that is so already. */
+/* The same, but it may be unchecked. */
+bool config_shard_is_usable(const struct config *c, const struct config_fs *volume);
+/* Has a newer volume taken over the slot of VOLUME? */
+bool config_shard_is_former(const struct config *c, const struct config_fs *volume);
+/*
+ * How many more nodes may fail before objects cannot be read. -1: that is so already. Unchecked
+ * volumes count only for the difference between that and 0.
+ */
 int config_stripe_faults(const struct config *c, const struct stripe *s);
-/* Is VOLUME a shard volume whose shards the ready slots on other nodes can give again? */
+/* Is VOLUME a shard volume whose shards the usable volumes on other nodes can give again? */
 bool config_shard_is_spare(const struct config *c, const struct config_fs *volume);
 
 /* Has NODE a replica of FS, or another slot of the same set? */

@@ -112,7 +112,7 @@ static void diff_stripe(struct diff *d, const struct config_fs *fs)
 	bool is_served;
 
 	if (fs->slot || !config_stripe_load(d->before, fs->stripe, &before) ||
-	    !config_stripe_load(d->after, fs->stripe, &after))
+	    !config_stripe_load(d->after, fs->stripe, &after) || fs != after.slots[0])
 		return;
 	is_served = config_stripe_faults(d->after, &after) >= 0;
 	if (is_served != (config_stripe_faults(d->before, &before) >= 0))

@@ -454,14 +454,24 @@ static bool watch_shard(struct lease_leader *l, const struct config *c, const st
 
 	if (!since_ms || m->now < since_ms + (is_alive ? SHARD_ABSENT_MS : 0))
 		return false;
-	if (is_alive && pos && pos->copy >= LEASE_COPY_NONE && !fs->lacks_shards)
-		propose(out, CMD_shard_set_lacking, &(struct cmd_shard_set_lacking){ fs->id, fs->epoch, true });
+	if (is_alive && pos && pos->copy >= LEASE_COPY_NONE && config_shard_stock(fs) != SHARDS_LACKING)
+		propose(out, CMD_shard_set_lacking, &(struct cmd_shard_set_lacking){ fs->id, fs->epoch, SHARDS_LACKING });
 	if (is_alive ? pos && pos->given_up : !config_node_stores(c, fs->server))
 		return true;
 	/* One that has only lost power is recovering. */
 	if (m->rebuild_after_s == CONFIG_REBUILD_NEVER || (is_alive && pos && pos->copy == LEASE_COPY_SURVIVED))
 		return false;
 	return is_alive ? m->now >= since_ms + (uint64_t)m->rebuild_after_s * 1000 : looks_lost(m, fs->server);
+}
+
+/* Reads and the rebuild wait for a former volume that may have a shard, unless an administrator has given up its disk. */
+static void watch_former(struct lease_leader *l, const struct config *c, const struct moment *m, const struct config_fs *fs,
+			 struct lease_actions *out)
+{
+	const struct lease_position *pos = lease_said(l, fs->server, fs->id);
+
+	if (watch_shard(l, c, m, fs, out) && lease_leader_alive(l, fs->server, m->now) && pos && pos->given_up && config_shard_is_spare(c, fs))
+		propose(out, CMD_fs_destroy, &(struct cmd_fs_destroy){ fs->id });
 }
 
 static void keep_slots(struct lease_leader *l, struct placement *p, const struct moment *m, struct lease_actions *out)
@@ -474,6 +484,9 @@ static void keep_slots(struct lease_leader *l, struct placement *p, const struct
 	for (struct stripe s = { 0 }; config_stripe_next(p->c, &s);) {
 		bool has_proposed = false;
 
+		for (unsigned i = 0; i < s.nr_volumes; i++)
+			if (s.volumes[i] != s.slots[s.volumes[i]->slot])
+				watch_former(l, p->c, m, s.volumes[i], out);
 		for (uint8_t slot = 0; slot < s.width; slot++)
 			if ((!s.slots[slot] || watch_shard(l, p->c, m, s.slots[slot], out)) && !has_proposed &&
 			    shard_plan_replacement(p, &s, slot, &cmd))

@@ -10,10 +10,10 @@ bool shard_plan_replacement(struct placement *p, const struct stripe *s, uint8_t
 	unsigned nr_whole = 0;
 	uint32_t node;
 
-	for (unsigned i = 0; i < s->width; i++) {
-		const struct config_fs *other = s->slots[i];
+	for (unsigned i = 0; i < s->nr_volumes; i++) {
+		const struct config_fs *other = s->volumes[i];
 
-		if (i == slot || !config_shard_is_ready(p->c, other) ||
+		if (other->slot == slot || !config_shard_is_usable(p->c, other) ||
 		    !p->is_whole(p->ctx, other, other->server))
 			continue;
 		like = *other;

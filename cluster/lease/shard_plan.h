@@ -8,8 +8,8 @@
 #include "cluster/lease/placement.h"
 
 /*
- * A new volume for a slot that is empty or lost. The old volume goes at once, so this is false
- * unless K other slots are whole and alive. It is also false if no node can take the slot.
+ * A new volume for a slot that is empty or lost. False if fewer than K other slots are usable and
+ * alive, or if no node can take the slot.
  */
 bool shard_plan_replacement(struct placement *p, const struct stripe *s, uint8_t slot,
 			    struct cmd_shard_make *ret_cmd);

@@ -21,10 +21,22 @@ struct columns {
 	uint32_t off, end;
 };
 
+/* A volume of the set, as the configuration had it at the beginning. */
+struct source {
+	uint32_t id;
+	uint8_t slot;
+	enum shard_stock stock;
+	bool is_former, is_down, is_avoided;
+	bool is_silent; /* It has failed without saying what it has, and is not asked again. */
+	bool was_asked; /* for this part */
+};
+
+/* A read has one for each slot, and tries its twins in turn. Other verbs have one for each volume.
+ */
 struct slot_call {
 	struct stripe_call *all;
-	uint32_t volume; /* 0: the slot is empty */
-	bool is_down; /* by the configuration */
+	struct source *source; /* NULL: the slot is empty */
+	bool is_damaged; /* A volume of the slot has answered so. */
 	bool is_avoided; /* It is down or has lately been silent, so a read tries it last. */
 	struct object_call *call;
 	int status;
@@ -43,7 +55,8 @@ struct stripe_call {
 	uint32_t code, shard_len;
 	unsigned k, width;
 	uint8_t *shards; /* of a PUT */
-	struct slot_call slots[CODE_WIDTH_MAX];
+	struct source sources[CODE_WIDTH_MAX * SLOT_VOLUMES_MAX];
+	unsigned nr_sources, nr_slots;
 	struct transfer_result result;
 	/* After a read has met too much damage, it goes on in parts. */
 	struct {
@@ -51,16 +64,21 @@ struct stripe_call {
 		uint32_t step; /* the most bytes in one part; 0: the read is not in parts */
 		struct slot_call *slot; /* that has this part */
 	} parts;
+	struct slot_call slots[];
 };
 
-#define EACH_SLOT(sc, s) for (struct slot_call *s = (sc)->slots; s < (sc)->slots + (sc)->width; s++)
+#define EACH_SLOT(sc, s) \
+	for (struct slot_call *s = (sc)->slots; s < (sc)->slots + (sc)->nr_slots; s++)
+#define EACH_SOURCE(sc, v) \
+	for (struct source *v = (sc)->sources; v < (sc)->sources + (sc)->nr_sources; v++)
 
 static void answered(void *ctx, int status, struct wire_blob result);
 
 static void ask(struct slot_call *s, enum object_verb verb, struct wire_blob data)
 {
 	const struct object_request rq = { .verb = verb,
-					   .place = s->volume,
+					   .place = s->source->id,
+					   .wants_sizes = s->all->rq.wants_sizes,
 					   .name = s->all->rq.name,
 					   .data = data,
 					   .off = s->asked.off,
@@ -78,6 +96,66 @@ static bool is_pending(struct stripe_call *sc)
 			return true;
 	}
 	return false;
+}
+
+/* ---- twins ---- */
+
+/* Gives S the best volume of its slot that it has not had. False: there is none. */
+static bool take_source(struct slot_call *s)
+{
+	struct source *best = NULL;
+
+	EACH_SOURCE(s->all, v)
+	{
+		if (v->slot == s - s->all->slots && !v->was_asked && !v->is_silent &&
+		    (!best || (best->is_avoided && !v->is_avoided)))
+			best = v;
+	}
+	if (!best)
+		return false;
+	best->was_asked = true;
+	s->source = best;
+	return true;
+}
+
+/* No volume of the slot has given the bytes. A silent one may still have them. */
+static int slot_error(const struct slot_call *s)
+{
+	EACH_SOURCE(s->all, v)
+	{
+		if (v->slot == s - s->all->slots && v->is_silent)
+			return -EHOSTUNREACH;
+	}
+	return s->is_damaged ? -EIO : -ENOENT;
+}
+
+static void choose_sources(struct stripe_call *sc)
+{
+	EACH_SOURCE(sc, v)
+	{
+		v->was_asked = false;
+	}
+	EACH_SLOT(sc, s) {
+		s->is_damaged = false;
+		s->status = take_source(s) ? 0 : slot_error(s);
+		s->is_avoided = !s->status && s->source->is_avoided;
+	}
+}
+
+static bool is_read(const struct stripe_call *sc)
+{
+	return sc->rq.verb == OBJECT_GET || sc->rq.verb == OBJECT_REBUILD;
+}
+
+/* After a read from the slot has failed. */
+static void ask_next_twin(struct slot_call *s)
+{
+	s->is_damaged |= s->status == -EIO;
+	s->source->is_silent = s->status != -EIO && s->status != -ENOENT;
+	if (take_source(s))
+		ask(s, OBJECT_GET, (struct wire_blob){ 0 });
+	else
+		s->status = slot_error(s);
 }
 
 /* ---- reading ---- */
@@ -151,11 +229,18 @@ static unsigned read_sources(struct stripe_call *sc, struct columns c)
 static int read_error(struct stripe_call *sc)
 {
 	unsigned nr_absent = 0, nr_damaged = 0;
+	bool is_deleted = false;
 
 	EACH_SLOT(sc, s) {
 		nr_absent += s->status == -ENOENT;
 		nr_damaged += s->status == -EIO;
+		/* A whole volume has every object that a row names. */
+		if (sc->rq.verb == OBJECT_REBUILD && s->status == -ENOENT && s->source &&
+		    s->source->stock == SHARDS_WHOLE && s - sc->slots != sc->rq.slot)
+			is_deleted = true;
 	}
+	if (is_deleted)
+		return -ENOENT;
 	if (nr_absent + nr_damaged <= sc->width - sc->k)
 		return -EHOSTUNREACH;
 	if (sc->rq.verb == OBJECT_REBUILD)
@@ -271,7 +356,16 @@ static int collect(struct stripe_call *sc)
 
 /* ---- reading in parts: more than M shards may be damaged, if not in the same blocks ---- */
 
-/* A rebuild takes the intact blocks of its own slot too. */
+static bool has_met_damage(struct stripe_call *sc)
+{
+	EACH_SLOT(sc, s) {
+		if (s->is_damaged)
+			return true;
+	}
+	return false;
+}
+
+/* A rebuild takes the intact blocks of its own slot and of its twins too. */
 static void begin_part(struct stripe_call *sc)
 {
 	const bool is_rebuild = sc->rq.verb == OBJECT_REBUILD;
@@ -284,8 +378,8 @@ static void begin_part(struct stripe_call *sc)
 		free(TAKE_PTR(s->block));
 		s->data.len = 0;
 		s->wanted = s->asked = (struct columns){ 0 };
-		s->status = s->volume ? 0 : -ENOENT;
 	}
+	choose_sources(sc);
 	if (!is_rebuild)
 		end = MIN(MIN(end, sc->shard_len), first + sc->rq.len - done);
 	sc->parts.slot = &sc->slots[is_rebuild ? sc->rq.slot : off / sc->shard_len];
@@ -327,7 +421,7 @@ static int advance_parts(struct stripe_call *sc)
 		bool is_last = false;
 		int r = collect(sc);
 
-		if (r == -EIO && sc->parts.step > BLOCK_SIZE) {
+		if (r < 0 && has_met_damage(sc) && sc->parts.step > BLOCK_SIZE) {
 			sc->parts.step /= 2;
 			continue;
 		}
@@ -343,13 +437,23 @@ static int advance_parts(struct stripe_call *sc)
 	return 0;
 }
 
+static bool may_copy_twin(struct stripe_call *sc)
+{
+	EACH_SOURCE(sc, v)
+	{
+		if (sc->rq.verb == OBJECT_REBUILD && v->slot == sc->rq.slot && v->is_former)
+			return true;
+	}
+	return false;
+}
+
 static int advance_read(struct stripe_call *sc)
 {
 	int r = sc->parts.step ? advance_parts(sc) : collect(sc);
 
 	if (sc->parts.step)
 		return r;
-	if (r == -EIO) {
+	if (r < 0 && (has_met_damage(sc) || may_copy_twin(sc))) {
 		sc->parts.step = PART_MAX;
 		begin_part(sc);
 		return advance_parts(sc);
@@ -364,6 +468,7 @@ static int begin_get(struct stripe_call *sc)
 	const uint32_t off = sc->rq.off, end = off + sc->rq.len;
 	struct slot_call *last = &sc->slots[sc->k - 1];
 
+	assert(sc->k && sc->k < sc->nr_slots);
 	if (!sc->rq.len || end < off || end > sc->rq.size || sc->rq.size > OBJECT_SIZE_MAX)
 		return -EINVAL;
 	sc->shard_len = erasure_shard_len(sc->code, sc->rq.size);
@@ -397,8 +502,8 @@ static bool is_whole(const struct stripe_call *sc)
 
 	config_stripe_load(sc->ops->config(sc->client), sc->rq.place, &now);
 	for (unsigned i = 0; i < sc->width; i++)
-		if (!now.slots[i] || now.slots[i]->id != sc->slots[i].volume ||
-		    now.slots[i]->lacks_shards)
+		if (!now.slots[i] || now.slots[i]->lacks_shards || !sc->slots[i].source ||
+		    now.slots[i]->id != sc->slots[i].source->id)
 			return false;
 	return true;
 }
@@ -428,15 +533,16 @@ static int begin_put(struct stripe_call *sc)
 	return advance_put(sc);
 }
 
-/* The slots that exist, and have not answered. */
-static unsigned nr_silent(struct stripe_call *sc)
+/* The slots with a volume that has not answered. */
+static unsigned nr_silent(struct stripe_call *sc, bool counts_formers)
 {
-	unsigned nr = 0;
+	unsigned slots = 0;
 
 	EACH_SLOT(sc, s) {
-		nr += s->status && s->status != -ENOENT;
+		if (s->status && s->status != -ENOENT && (counts_formers || !s->source->is_former))
+			slots |= 1U << s->source->slot;
 	}
-	return nr;
+	return (unsigned)__builtin_popcount(slots);
 }
 
 static int advance_delete(struct stripe_call *sc)
@@ -444,13 +550,14 @@ static int advance_delete(struct stripe_call *sc)
 	if (is_pending(sc))
 		return PENDING;
 	EACH_SLOT(sc, s) {
-		if (s->status && s->status != -ENOENT && !s->is_down)
+		if (s->status && s->status != -ENOENT && !s->source->is_down &&
+		    !s->source->is_former)
 			return s->status;
 	}
-	return nr_silent(sc) > sc->width - sc->k ? -EHOSTUNREACH : 0;
+	return nr_silent(sc, false) > sc->width - sc->k ? -EHOSTUNREACH : 0;
 }
 
-/* The first name that a slot still has on its page, or NULL. */
+/* The first name that a volume still has on its page, or NULL. */
 static const char *first_name(struct stripe_call *sc)
 {
 	const char *first = NULL;
@@ -464,26 +571,27 @@ static const char *first_name(struct stripe_call *sc)
 	return first;
 }
 
-/* No page ends before the result does, unless its slot has no more names. */
+/* No page ends before the result does, unless its volume has no more names. */
 static int merge_names(struct stripe_call *sc)
 {
 	struct wire_writer names = { 0 };
 	const char *first;
 
 	for (unsigned i = 0; i < OBJECT_NAMES_MAX && (first = first_name(sc)); i++) {
-		unsigned nr = 0;
+		const size_t len = strcspn(first, " ");
+		unsigned intact = 0; /* a bit for each slot */
 
 		EACH_SLOT(sc, s) {
 			struct wire_blob rest = s->data;
 			const char *name = object_names_next(&rest);
 
-			if (!name || strcmp(name, first) != 0)
+			if (!name || strcspn(name, " ") != len || strncmp(name, first, len) != 0)
 				continue;
 			s->data = rest;
-			nr++;
+			intact |= name[len] ? 0 : 1U << s->source->slot;
 		}
-		wire_put_bytes(&names, first, strlen(first));
-		if (sc->rq.wants_sizes && nr < sc->k)
+		wire_put_bytes(&names, first, len);
+		if (sc->rq.wants_sizes && (unsigned)__builtin_popcount(intact) < sc->k)
 			wire_put_bytes(&names, " 0", 2);
 		wire_put_bytes(&names, "", 1);
 	}
@@ -492,12 +600,17 @@ static int merge_names(struct stripe_call *sc)
 	return names.err;
 }
 
-/* An object that can still be decoded has K shards, so one of them is listed. */
+/* An object that can still be decoded is on K slots, and on each one that is whole. */
 static int advance_list(struct stripe_call *sc)
 {
+	bool is_complete = nr_silent(sc, true) < sc->k;
+
 	if (is_pending(sc))
 		return PENDING;
-	return nr_silent(sc) >= sc->k ? -EHOSTUNREACH : merge_names(sc);
+	EACH_SLOT(sc, s) {
+		is_complete |= !s->status && s->source->stock == SHARDS_WHOLE;
+	}
+	return is_complete ? merge_names(sc) : -EHOSTUNREACH;
 }
 
 static int advance(struct stripe_call *sc)
@@ -514,12 +627,18 @@ static int advance(struct stripe_call *sc)
 	}
 }
 
+static bool asks_all(enum object_verb verb)
+{
+	return verb == OBJECT_DELETE || verb == OBJECT_LIST;
+}
+
 static int begin_at_all(struct stripe_call *sc)
 {
 	EACH_SLOT(sc, s) {
-		if (s->is_down)
+		s->source = &sc->sources[s - sc->slots];
+		if (s->source->is_down)
 			s->status = -EHOSTUNREACH;
-		else if (s->volume)
+		else
 			ask(s, sc->rq.verb, sc->rq.data);
 	}
 	return is_pending(sc) ? PENDING : -EHOSTUNREACH;
@@ -527,6 +646,8 @@ static int begin_at_all(struct stripe_call *sc)
 
 static int begin(struct stripe_call *sc)
 {
+	if (!asks_all(sc->rq.verb))
+		choose_sources(sc);
 	switch (sc->rq.verb) {
 	case OBJECT_PUT:
 		return begin_put(sc);
@@ -568,9 +689,11 @@ static void take_answer(struct slot_call *s, int status, struct wire_blob result
 				      verb == OBJECT_REBUILD && !result.len && !s->asked.off;
 
 	s->status = status ?: is_short ? -EIO : 0;
-	if (s->status || !result.len)
+	if (s->status && is_read(s->all))
+		ask_next_twin(s);
+	if (s->status || s->call || !result.len)
 		return;
-	s->block = s->all->ops->keep_result(s->all->client, s->volume, &result);
+	s->block = s->all->ops->keep_result(s->all->client, s->source->id, &result);
 	s->data = result;
 }
 
@@ -604,26 +727,41 @@ int stripe_call_start(struct object_client *cl, const struct stripe_client_ops *
 	const struct config *c = ops->config(cl);
 	struct stripe_call *sc;
 	struct stripe set;
+	unsigned nr_slots;
 	int r;
 
 	if (!config_stripe_load(c, rq->place, &set))
 		return config_stripe_was_destroyed(c, rq->place) ? -ENOENT : -EHOSTUNREACH;
-	sc = *handle = malloc(sizeof(*sc));
+	nr_slots = asks_all(rq->verb) ? set.nr_volumes : set.width;
+	sc = *handle = malloc(sizeof(*sc) + nr_slots * sizeof(*sc->slots));
 	if (!sc)
 		return -ENOMEM;
-	*sc = (struct stripe_call){ cl,	      ops,	  *rq,
-				    done,     ctx,	  handle,
-				    set.code, .k = set.k, .width = set.width };
-	for (unsigned i = 0; i < CODE_WIDTH_MAX; i++) {
-		const struct config_fs *volume = set.slots[i];
+	*sc = (struct stripe_call){ cl,
+				    ops,
+				    *rq,
+				    done,
+				    ctx,
+				    handle,
+				    set.code,
+				    .k = set.k,
+				    .width = set.width,
+				    .nr_sources = set.nr_volumes,
+				    .nr_slots = nr_slots };
+	EACH_SLOT(sc, s) {
+		*s = (struct slot_call){ .all = sc };
+	}
+	EACH_SOURCE(sc, v)
+	{
+		const struct config_fs *volume = set.volumes[v - sc->sources];
 
-		sc->slots[i] = (struct slot_call){
-			.all = sc,
-			.volume = volume ? volume->id : 0,
-			.is_down = volume && !node_is_up(c, volume->server),
-			.is_avoided = volume && !ops->may_ask(cl, volume->server),
-			.status = volume ? 0 : -ENOENT,
-		};
+		*v = (struct source){ volume->id,
+				      volume->slot,
+				      config_shard_stock(volume),
+				      .is_former = volume != set.slots[volume->slot],
+				      .is_down = !node_is_up(c, volume->server),
+				      .is_avoided = !ops->may_ask(cl, volume->server) };
+		/* Its successor would otherwise wait for it at each shard that it lacks. */
+		v->is_silent = v->is_former && v->is_down;
 	}
 	r = begin(sc);
 	if (r == PENDING)

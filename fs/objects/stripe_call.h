@@ -5,10 +5,13 @@
  * PUT succeeds only if every slot has stored its shard, and the set has not changed meanwhile.
  * GET reads from the shards that have the bytes, and decodes what one of them cannot give. It fails
  *   with -ENOENT or -EIO only if more than M shards are absent or damaged.
- * REBUILD gives the shard of a slot. -ENOENT: at most M slots have the name, as after a deletion.
+ * REBUILD gives the shard of a slot. -ENOENT: it cannot, and K slots or a whole one lack the name,
+ *   as after a deletion.
  * DELETE leaves out up to M slots whose nodes are down. The sweep finds their shards later.
- * LIST gives the names that any slot has. With `wants_sizes`, those on fewer than K have the size
- * 0.
+ * LIST gives the names that any slot has. With `wants_sizes`, those with fewer than K intact
+ *   shards have the size 0.
+ *
+ * A slot has what any of its twins has.
  */
 #ifndef CFS_FS_OBJECTS_STRIPE_CALL_H
 #define CFS_FS_OBJECTS_STRIPE_CALL_H

@@ -9,6 +9,7 @@
 #include <utlist.h>
 
 #include "cluster/client/doors.h"
+#include "cluster/config/config_stripe.h"
 #include "cluster/config/times.h"
 #include "common/cleanup.h"
 #include "common/mailbox.h"
@@ -189,6 +190,20 @@ static void end(struct transfer *t, int status, bool is_node_lost)
 	post(t->sender->outbox, deliver, t);
 }
 
+static bool lists_damage(const struct transfer *t)
+{
+	const struct config_fs *volume = config_fs_by_id(t->config, t->rq.place);
+
+	return t->rq.verb == OBJECT_LIST && t->rq.wants_sizes && volume && volume->stripe &&
+	       t->config->level >= CONFIG_TWINS_LEVEL;
+}
+
+static struct wire_blob names_of(const struct transfer *t, const void *rep)
+{
+	return lists_damage(t) ? ((const struct msg_shard_list_rep *)rep)->names :
+				 ((const struct msg_object_list_rep *)rep)->names;
+}
+
 static void answered(void *ctx, int status, const void *rep)
 {
 	struct transfer *t = ctx;
@@ -197,9 +212,8 @@ static void answered(void *ctx, int status, const void *rep)
 
 	DL_DELETE(t->sender->waiting, t);
 	if (!status && !t->has_ended && (verb == OBJECT_GET || verb == OBJECT_LIST)) {
-		result->data = verb == OBJECT_GET ?
-				       ((const struct msg_object_get_rep *)rep)->data :
-				       ((const struct msg_object_list_rep *)rep)->names;
+		result->data = verb == OBJECT_GET ? ((const struct msg_object_get_rep *)rep)->data :
+						    names_of(t, rep);
 		result->block = rpc_take_reply_block(t->sender->rpc);
 		if (t->rq.ret_hash)
 			result->hash = object_hash(result->data.p, result->data.len);
@@ -232,6 +246,10 @@ static int send_request(struct transfer *t, struct rpc_conn *conn)
 		return -ECANCELED;
 	if (rq->verb == OBJECT_PUT && rq->ret_hash)
 		t->result.hash = object_hash(rq->data.p, rq->data.len);
+	if (lists_damage(t))
+		return rpc_call(conn, MSG_shard_list,
+				&(struct msg_shard_list_req){ h.fs, h.epoch, rq->name.text },
+				TRANSFER_ANSWER_MS, answered, t);
 	return rpc_call(conn, messages[rq->verb].type, messages[rq->verb].req, TRANSFER_ANSWER_MS,
 			answered, t);
 }

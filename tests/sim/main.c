@@ -225,7 +225,8 @@ static void print_objects(const struct totals *t)
 {
 	static const char *const words[NR_OBJECT_COUNTS] = { "uploads", "direct reads", "moves", "fetches", "inline rows", "rows written back",
 							     "cuts", "deletions", "swept", "tier puts", "tier gets", "repacks",
-							     "packs", "packed heads", "coded", "decodes", "rebuilt shards", "moves between disks" };
+							     "packs", "packed heads", "coded", "decodes", "rebuilt shards", "moves between disks",
+							     "reads from former volumes" };
 
 	for (size_t i = 0; i < NR_OBJECT_COUNTS; i++)
 		fprintf(stderr, "%s %" PRIu64 " %s", i == COUNT_PACKS ? "\nstorage:" : i ? "," : "objects:", (uint64_t)t->objects[i], words[i]);

@@ -18,6 +18,9 @@ run $((8 + seeds / 20)) storage+
 run $((4 + seeds / 40)) storage+snapshots+object-ambush
 run $((4 + seeds / 20)) storage+crossed
 run $((4 + seeds / 80)) storage+crossed/old-backup,failover,3
-for path in packs "packed heads" coded decodes "rebuilt shards" "moves between disks"; do
+run $((4 + seeds / 50)) storage+comeback
+run $((4 + seeds / 100)) storage+restores
+run $((4 + seeds / 100)) storage+restores-power
+for path in packs "packed heads" coded decodes "rebuilt shards" "moves between disks" "reads from former volumes"; do
 	grep -qE " [1-9][0-9]* $path" <<<"$taken" || { echo "there were no $path"; exit 1; }
 done

@@ -3,6 +3,7 @@
 #include "cfsd/disks/disk_choice.h"
 #include "cfsd/disks/replica_copy.h"
 #include "cfsd/objects/shard_fill.h"
+#include "cluster/config/config_apply.h"
 #include "fs/objects/stripe_call.h"
 #include "fs/snapshot/capture.h"
 #include "tests/sim/os/breaks.h"
@@ -165,6 +166,9 @@ static int call_slot(struct object_client *cl, const struct object_request *rq, 
 	const struct config_fs *volume = config_fs_by_id(object_client_config(cl), rq->place);
 	struct object_request sent = *rq;
 
+	if (rq->verb == OBJECT_GET && volume &&
+	    config_shard_is_former(object_client_config(cl), volume))
+		objects_run()->sim.changes.objects[COUNT_TWIN_READS]++;
 	if (rq->verb == OBJECT_PUT && volume && volume->slot == CODE_K(SIM_CODE) &&
 	    breaks_on(PARITY_NOT_STORED))
 		sent = (struct object_request){ .verb = OBJECT_DELETE, .place = rq->place };
@@ -190,7 +194,31 @@ void __wrap_shard_fill_step(struct volume *v)
 
 	if (breaks_on(SLOT_WHOLE_UNFILLED) && f->is_listing && !f->list.call)
 		f->list.result.len = 0;
+	shards_watch(v);
 	__real_shard_fill_step(v);
+}
+
+WRAPS(apply_shard_make);
+int __wrap_apply_shard_make(struct config *c, const struct cmd_shard_make *cmd)
+{
+	const int r = __real_apply_shard_make(c, cmd);
+
+	if (r > 0 && cmd->former && breaks_on(FORMER_DROPPED))
+		apply_remove_fs(c, cmd->former);
+	return r;
+}
+
+WRAPS(apply_doubt_shards);
+void __wrap_apply_doubt_shards(struct config *c, uint32_t node)
+{
+	if (!breaks_on(OLD_SHARDS_TRUSTED))
+		__real_apply_doubt_shards(c, node);
+}
+
+WRAPS(shard_fill_is_unchecked);
+bool __wrap_shard_fill_is_unchecked(const struct volume *v)
+{
+	return !breaks_on(OLD_SHARDS_TRUSTED) && __real_shard_fill_is_unchecked(v);
 }
 
 /* ---- classes ---- */

@@ -27,7 +27,7 @@ static bool needs_one_disk(const struct scenario *sc)
 	if (sc->is_crossed)
 		return plan_has(&sc->plan, OLD_BACKUP) || sc->plan.event == EVENT_REBUILD;
 	return sc->restores || sc->rots || sc->places || sc->disks || sc->full ||
-	       sc->snapshot_ambush;
+	       sc->snapshot_ambush || sc->comebacks;
 }
 
 void disks_configure(struct run *r, struct config *c)

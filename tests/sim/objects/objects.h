@@ -36,6 +36,19 @@ bool disks_is_old_copy(const struct node *n, const char *dir);
 /* Each replica lies on its class of disk, and on no other. */
 bool disks_have_their_classes(const struct run *r);
 
+/* ---- shards.c ---- */
+/* Deals the slots anew if the scenario needs a spare node. */
+void shards_configure(const struct run *r, struct config *c);
+/* A node leaves until its slot is being rebuilt, and another fault follows. Once in a run. */
+void shards_come_back(struct run *r);
+/* The disk of NODE has gone back in time. */
+void shards_note_restore(const struct run *r, uint32_t node);
+/* Must VOLUME, which may be any data volume, have all acknowledged objects of its place? */
+bool shards_must_be_there(const struct config_fs *volume);
+void shards_check_command(struct run *r, const struct config *before, const struct config *after);
+/* The running node serves the shard volume V. */
+void shards_watch(struct volume *v);
+
 /* ---- watch.c ---- */
 /* The running node has recovered S, which may be a replica of any filesystem. */
 void watch_recovered(struct store *s);

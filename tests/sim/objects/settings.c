@@ -77,7 +77,8 @@ static void look(void *run)
 
 	if (r->over)
 		return;
-	if (r->config->level >= CONFIG_SPREAD_LEVEL && !console_is_busy())
+	if (r->config->level >= CONFIG_SPREAD_LEVEL && !console_is_busy() &&
+	    !(r->scenario.comebacks && r->all_look))
 		act(r);
 	if (r->config->nr_tiers && !scenario_is_quiet(&r->scenario) && world_chance(w, OUTAGE_PPM))
 		tier_begin_outage(r, world_between(w, 1, OUTAGE_MS) * MS);

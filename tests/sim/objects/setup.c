@@ -76,6 +76,7 @@ static void add_storage(struct config *c)
 	c->fs[0].storage[STORAGE_PACK] = PACK_ON;
 	sizes.kept = CONTENT_HEAD * (uint32_t)world_between(&run->sim.world, 1, 3);
 	disks_configure(run, c);
+	shards_configure(run, c);
 }
 
 void objects_configure(struct run *r, struct config *c)
@@ -131,6 +132,7 @@ bool __wrap_spreader_step(struct spreader *s, const struct config *c, const stru
 		s->since_ms = now_ms - MIN(now_ms, SPREADER_WARM_MS);
 	return __real_spreader_step(s, c, all, now_ms, ret_order) &&
 	       ret_order->type != CMD_stripe_make && ret_order->type != CMD_stripe_retire &&
+	       (ret_order->type != CMD_fs_place || !run || !run->scenario.comebacks) &&
 	       (ret_order->type != CMD_volume_make ||
 		(run && config_nr_volumes(c, 0) < POOL_VOLUMES));
 }

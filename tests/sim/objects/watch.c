@@ -155,7 +155,7 @@ void watch_recovered(struct store *s)
 		const struct config_fs *volume = config_fs_by_id(n->run->config,
 								 CONFIG_VOLUME_BASE + i);
 
-		if (n->replicas[i].store == s && volume && !volume->lacks_shards)
+		if (n->replicas[i].store == s && volume && shards_must_be_there(volume))
 			objects_survey_volume(&n->run->sim, n->p.node_id, volume, s);
 	}
 	os_self->is_watched = false;

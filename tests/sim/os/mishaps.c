@@ -9,6 +9,7 @@
 
 #include "common/bytes.h"
 #include "fuse/delegation/reapply.h"
+#include "tests/sim/objects/objects.h"
 #include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"
 
@@ -177,6 +178,7 @@ static const struct mishap {
 	{ "inquorate", IF(corosync), 100, 4000, lose_site_quorum },
 	{ "bit-rot", IF(rots), 100, 200, rot_flip_bit },
 	{ "restored-state-dir", IF(restores), 100, 400, restore_node },
+	{ "comeback", IF(comebacks), 100, 2000, shards_come_back },
 };
 
 struct series {

@@ -12,6 +12,7 @@
 #include "cluster/config/config_apply.h"
 #include "cluster/config/config_rebuild.h"
 #include "cluster/lease/placement.h"
+#include "tests/sim/objects/objects.h"
 #include "tests/sim/os/breaks.h"
 #include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"
@@ -222,11 +223,13 @@ static void drop_last_copy(struct config *c)
 WRAPS(config_apply);
 int __wrap_config_apply(struct config *c, const void *cmd, size_t len, uint64_t index)
 {
-	_cleanup_config_ const struct config *before = os_self && run_here()->scenario.places ? config_copy(c) : NULL;
+	_cleanup_config_ const struct config *before = os_self && (run_here()->scenario.places || run_here()->scenario.storage) ? config_copy(c) : NULL;
 	int r = __real_config_apply(c, cmd, len, index);
 
 	if (before && breaks_on(LAST_COPY_DROPPED) && c->nr_fs)
 		drop_last_copy(c);
+	if (before)
+		shards_check_command(run_here(), before, c);
 	for (const struct config_node *n = c->nodes; before && n < c->nodes + c->nr_nodes; n++) {
 		for (const struct config_fs *fs = c->fs; n->use != NODE_STORES && fs < c->fs + c->nr_fs; fs++) {
 			const struct config_fs *was = config_fs_by_id(before, fs->id);

@@ -9,6 +9,7 @@
 
 #include "cfsd/volume/volume.h"
 #include "cluster/identity/origin.h"
+#include "tests/sim/objects/objects.h"
 #include "tests/sim/oracle/oracle.h"
 #include "tests/sim/os/breaks.h"
 #include "tests/sim/os/run.h"
@@ -165,7 +166,7 @@ static int work(struct run *r)
 static int await_whole(struct run *r)
 {
 	for (size_t i = 0; i < r->config->nr_fs; i++)
-		if (r->config->fs[i].nr_in_sync < SIM_NODES)
+		if (r->config->fs[i].nr_in_sync < r->config->fs[i].copies)
 			return NOT_YET;
 	return run_is_whole(r) ? work(r) : NOT_YET;
 }
@@ -278,6 +279,7 @@ static int restore(struct run *r)
 		  now.by_files ? "file by file" : "as a snapshot");
 	restore_copy(now.backup, n->disk, all ? "" : "fs", now.by_files);
 	durable_forget(n->dir, now.node, all);
+	shards_note_restore(r, now.node);
 	return DONE;
 }
 

@@ -130,6 +130,7 @@ struct scenario {
 	bool stops;   /* of daemons of nodes, which have others serve before */
 	bool disks;   /* fail now and then when something is to be made durable */
 	bool restores; /* state directories go back to a backup */
+	bool comebacks; /* with `storage`: a node returns while its slot is being rebuilt */
 	bool full;    /* disks are, now and then */
 	bool crashes; /* of mount daemons: their holder starts another */
 	bool second_fs; /* below the root, on another server. Only its programs judge it, not the oracle */

@@ -92,6 +92,7 @@ static const struct kind {
 	{ "clock-jumps", 1, { .mishap = "clock-jumps" }, NULL },
 	{ "restores", 2, { .mishap = "restored-state-dir", .restores = true }, NULL },
 	{ "restores-power", 2, { .mishap = "restored-state-dir", .restores = true, .power = true }, NULL },
+	{ "comeback", 0, { .mishap = "comeback", .comebacks = true }, NULL },
 	{ "moves", 2, { .plot = PLOT_NONE }, choose_moves },
 	{ "moves-kill", 3, { .ambush = AMBUSH_KILL }, choose_moves },
 	{ "moves-deaf", 3, { .ambush = AMBUSH_DEAF }, choose_moves },
@@ -204,8 +205,17 @@ static bool has_contents(enum work work)
 	return work != WORK_NAMES && work != WORK_LOCKS && work != WORK_LOOKS && work != WORK_SPREAD;
 }
 
-struct scenario scenario_choose(struct world *w, uint64_t seed, const char *wanted)
+/* Only these seeds have coded data without being asked. */
+static const char *coded_kind(uint64_t seed)
 {
+	static const char *const names[] = { "storage+comeback", "storage+restores", "storage+restores-power" };
+
+	return seed % 100 == 77 ? names[seed / 100 % ARRAY_LEN(names)] : NULL;
+}
+
+struct scenario scenario_choose(struct world *w, uint64_t seed, const char *named)
+{
+	const char *wanted = named ?: coded_kind(seed);
 	/* This draws no random number, so that the other seeds stay the regression tests that they are. */
 	const bool may_snapshot = !wanted && seed % 10 < 3, may_spread = !wanted && (seed % 10 == 0 || seed % 10 == 7);
 	const struct features must = skip_prefixes(&wanted);
@@ -234,10 +244,10 @@ struct scenario scenario_choose(struct world *w, uint64_t seed, const char *want
 	sc.is_upgraded = !sc.upgrades && !sc.places && world_chance(w, 600000);
 	sc.is_upgraded |= sc.plot == PLOT_FENCE;
 	sc.snapshots |= must.snapshots || (may_snapshot && (sc.is_upgraded || sc.upgrades || sc.places));
-	sc.objects |= must.objects || (may_spread && has_contents(sc.work));
+	sc.objects |= must.objects || sc.comebacks || (may_spread && has_contents(sc.work));
 	/* A lying disk cannot tell which filesystem is being copied. */
 	sc.objects &= !sc.lying_disks;
-	sc.storage = must.storage && sc.objects && !sc.upgrades;
+	sc.storage = (must.storage || sc.comebacks) && sc.objects && !sc.upgrades;
 	if (sc.objects && !has_contents(sc.work) && !*after_slash(wanted))
 		sc.work = work % 2 ? WORK_OWNERS : WORK_CONTENTS;
 	sc.is_upgraded |= sc.corosync || ((sc.snapshots || sc.objects) && !sc.upgrades);

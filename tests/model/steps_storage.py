@@ -1,7 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Steps that change the classes of disks, and pack and code data."""
+import time
+
 import rules
+from agent import MIB
 from lab import STOP_CFSD, eventually, note, require
+from steps_files import is_writable
 from steps_filesystems import set_settings
 from world import needs, step
 
@@ -13,6 +17,14 @@ def spread_with(w, fs, settings):
 
 def shard_volumes(w):
     return [volume for volume in w.lab.query("fs volumes") if "stripe" in volume]
+
+
+def await_coded(w, fs):
+    def is_coded():
+        row = w.lab.query(f"fs show {fs.name}")
+        require(row["data"] and row["data"]["coded"] == row.get("spreading", {}).get("bytes"),
+                f"not all spread data is coded: {row}")
+    eventually(is_coded)
 
 
 @step(2, moves_data=True)
@@ -38,12 +50,7 @@ def storage_code(w):
     code = f"{w.random.randint(2, len(w.lab.nodes) - 1 - m)}+{m}"
     spread_with(w, fs, [f"code={code}", "code-after=1s", "data-class=any"])
     fs.settings.update(code=code, code_after_seconds=1, data_class="any")
-
-    def is_coded():
-        row = w.lab.query(f"fs show {fs.name}")
-        require(row["data"] and row["data"]["coded"] == row.get("spreading", {}).get("bytes"),
-                f"not all spread data is coded: {row}")
-    eventually(is_coded)
+    await_coded(w, fs)
 
 
 @step(1, moves_data=True)
@@ -82,3 +89,77 @@ def storage_class(w):
     fs.settings["class"] = wanted
     wrong = [disk for disk in w.lab.query("disk list") if fs.name in disk["replicas"] and disk["class"] != wanted]
     require(not wrong, f"cfs {command} has returned, but it has replicas on {wrong}")
+
+
+def pick_safest(w):
+    """A filesystem with the most replicas, mostly a coded one. The same faults strike either kind."""
+    needs(len(w.model.storing_nodes()) > w.model.max_copies)
+    fits = [fs for fs in w.model.filesystems if is_writable(fs) and fs.copies == w.model.max_copies]
+    coded = [fs for fs in fits if fs.is_coded]
+    fits = coded if coded and w.chance(0.8) else fits
+    return w.pick_fs(lambda fs: fs in fits)
+
+
+def add_slow_file(w, fs):
+    """Adds so much data that a rebuild takes a while. Returns the function that undoes this."""
+    path = w.model.new_name("f")
+    w.change(fs, [("create", path, 0), ("write", path, 0, 30 * MIB, 0)])
+    if fs.is_coded and fs.settings.get("spread") == "on":
+        await_coded(w, fs)
+    rules.await_healthy(w)
+    set_settings(w, fs, ["rate=1M"])
+
+    def undo():
+        w.change(fs, [("unlink", path)])
+        set_settings(w, fs, ["rate=default"])
+        fs.settings["rate"] = None
+    return undo
+
+
+@step(1.5, moves_data=True)
+def storage_comeback(w):
+    """A node returns while its data is being rebuilt, and then as many others die as may."""
+    fs = pick_safest(w)
+    node, *others = w.random.sample(w.model.storing_nodes(), w.model.max_copies)
+    undo = add_slow_file(w, fs)
+    w.lab.cfs("fs rebuild-after 1s")
+    w.lab.kill([node])
+    rules.await_down(w, [node])
+    time.sleep(w.random.uniform(2, 5))
+    w.lab.cfs("fs rebuild-after 1h")
+    w.lab.start()
+
+    def has_caught_up():
+        rows = [w.lab.query(f"fs show {each.name}") for each in w.model.filesystems] + rules.replicated_volumes(w)
+        behind = [row["name"] for row in rows if len(row["in_sync"]) < row["copies"]]
+        require(not behind, f"{behind} are short of replicas")
+    eventually(has_caught_up)
+    rules.await_voters(w)
+    w.lab.kill(others)
+    rules.read_everything(w, w.available())
+    w.lab.start()
+    undo()
+
+
+@step(1.5, moves_data=True)
+def storage_old_image(w):
+    """A node's data volumes go back in time, and it cannot tell. The first HEALTHY must be true."""
+    fs, node = pick_safest(w), w.pick(w.model.storing_nodes())
+
+    def for_volumes(script):
+        rules.await_healthy(w)
+        ids = [10**9 + int(v["name"].removeprefix(".data-")) for v in w.lab.query("fs volumes")
+               if node in v["in_sync"] and ("stripe" in v or len(v["in_sync"]) > 1)]
+        dirs = " ".join(f"{path}/fs/{number}" for path in w.model.storage(node) for number in ids)
+        w.lab.shell(f"{STOP_CFSD}; for dir in {dirs}; do image=/tmp/image${{dir//\\//_}}; "
+                    f"[[ ! -d $dir/meta ]] || {{ cd $dir; {script}; }}; done", node=node)
+        w.lab.kill([node])
+        w.lab.start()
+    note(f"take an image of the data volumes of {node}")
+    for_volumes("tar --sparse -cf $image meta data")
+    undo = add_slow_file(w, fs)
+    note(f"{node} returns from that image")
+    for_volumes("[[ ! -f $image ]] || { rm -r meta data; tar -xf $image; }")
+    w.lab.shell("rm -f /tmp/image_*", node=node)
+    rules.check_survival(w)
+    undo()

@@ -18,7 +18,7 @@ run $((8 + seeds / 20)) storage+
 run $((4 + seeds / 40)) storage+snapshots+object-ambush
 run $((4 + seeds / 20)) storage+crossed
 run $((4 + seeds / 80)) storage+crossed/old-backup,failover,3
-run $((4 + seeds / 50)) storage+comeback
+run $((15 + seeds / 50)) storage+comeback
 run $((4 + seeds / 100)) storage+restores
 run $((4 + seeds / 100)) storage+restores-power
 for path in packs "packed heads" coded decodes "rebuilt shards" "moves between disks" "reads from former volumes"; do

@@ -70,8 +70,8 @@ json_t *snapshot_removal_json(const struct volume *v)
 {
 	VIEW_VALUE(val);
 
-	if (view_get(store_view(v->store), KEY_LAST_REMOVAL, &val) < 0 || val.len <= sizeof(uint64_t) ||
-	    nsec_now() / NSEC_PER_SEC - get_le64(val.p) >= TOLD_S)
+	if (view_get(store_view(v->store), KEY_LAST_REMOVAL, &val) < 0 ||
+	    val.len <= sizeof(uint64_t) || nsec_now() / NSEC_PER_SEC - get_le64(val.p) >= TOLD_S)
 		return NULL;
 	return json_pack("{sI ss%}", "time", (json_int_t)get_le64(val.p), "name",
 			 (const char *)val.p + sizeof(uint64_t), val.len - sizeof(uint64_t));

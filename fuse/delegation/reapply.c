@@ -12,8 +12,6 @@
 #include "fuse/delegation/leased_jobs.h"
 #include "fuse/delegation/reapply_core.h"
 
-enum { RETRY_MS = 200 };
-
 struct reapply {
 	struct client_op op; /* first; under way while it has a request */
 	struct fstree *t;
@@ -51,11 +49,16 @@ static void missed(void *ctx, enum reapply_stage outcome, uint64_t ino, const ch
 					       strerror(-status));
 }
 
-static void made(void *ctx, const char *path)
+void reapply_log_conflict(const struct fstree *t, const char *path)
 {
 	log_warn("mount",
 		 "changes that conflict with another node's are kept in %s, in filesystem %u", path,
-		 ((struct reapply *)ctx)->t->fs);
+		 t->fs);
+}
+
+static void made(void *ctx, const char *path)
+{
+	reapply_log_conflict(((struct reapply *)ctx)->t, path);
 }
 
 /* ---- steps ---- */
@@ -116,7 +119,7 @@ static void on_answer(struct client_op *op, int status, const void *rep)
 			 "off: %s",
 			 r->t->m->conf.dir, r->t->fs, strerror(-status));
 	r->has_warned |= waits;
-	uv_timer_start(&r->timer, go_on, waits ? RETRY_MS : 0, 0);
+	uv_timer_start(&r->timer, go_on, waits ? REAPPLY_RETRY_MS : 0, 0);
 }
 
 void reapply_abandon(struct reapply *r)
@@ -204,15 +207,20 @@ int reapply_add(struct reapply *r, struct cargo *c)
 
 /* ---- life ---- */
 
+const char *reapply_node_name(const struct fstree *t)
+{
+	const struct config_node *self = config_node_by_id(confwatch_config(t->m->watch),
+							   t->m->conf.self->node_id);
+
+	return self ? self->name : "node";
+}
+
 struct reapply *reapply_new(struct fstree *t, void (*ended)(struct fstree *t))
 {
 	static const struct reapply_host host = { is_open, missed, made };
-	const struct config_node *self = config_node_by_id(confwatch_config(t->m->watch),
-							   t->m->conf.self->node_id);
 	struct reapply *r = calloc(1, sizeof(*r));
 
-	if (!r ||
-	    !(r->core = reapply_core_new(&host, r, self ? self->name : "node", t->kept->tenure))) {
+	if (!r || !(r->core = reapply_core_new(&host, r, reapply_node_name(t), t->kept->tenure))) {
 		free(r);
 		return NULL;
 	}

@@ -20,6 +20,10 @@ int reapply_add(struct reapply *r, struct cargo *c);
 /* The servers have lost records, so the rest fits no more. ENDED follows. */
 void reapply_abandon(struct reapply *r);
 
+/* The name of this node in those of conflict files. */
+const char *reapply_node_name(const struct fstree *t);
+void reapply_log_conflict(const struct fstree *t, const char *path);
+
 /* Has the cargo a journal that is still good? */
 bool reapply_is_possible(struct cargo *c);
 void reapply_rule_out(struct cargo *c);

@@ -544,16 +544,24 @@ size_t reapply_core_count(const struct reapply_core *c, enum reapply_stage outco
 
 /* ---- life ---- */
 
+int reapply_core_add_item(struct reapply_core *c, const struct journal_item *item, uint64_t ship,
+			  unsigned index)
+{
+	if (ARRAY_RESERVE(c->changes, c->nr + 1) || ARRAY_RESERVE(c->missed, c->nr + 1))
+		return -ENOMEM;
+	c->changes[c->nr++] = (struct change){ *item, ship, index };
+	return 0;
+}
+
 int reapply_core_add(struct reapply_core *c, struct cargo *cargo)
 {
-	struct change ch = { .ship = cargo->number };
+	struct journal_item item;
+	unsigned index = 0;
+	int r = 0;
 
-	for (size_t at = 0; journal_next(cargo, &at, &ch.item); ch.index++) {
-		if (ARRAY_RESERVE(c->changes, c->nr + 1) || ARRAY_RESERVE(c->missed, c->nr + 1))
-			return -ENOMEM;
-		c->changes[c->nr++] = ch;
-	}
-	return 0;
+	for (size_t at = 0; !r && journal_next(cargo, &at, &item);)
+		r = reapply_core_add_item(c, &item, cargo->number, index++);
+	return r;
 }
 
 struct reapply_core *reapply_core_new(const struct reapply_host *host, void *ctx, const char *node,

@@ -21,6 +21,8 @@
 
 #include "fuse/delegation/journal.h"
 
+enum { REAPPLY_RETRY_MS = 200 };
+
 /* These are stored in the entries. */
 enum reapply_stage {
 	REAPPLY_IN_PLACE = 0,
@@ -65,10 +67,13 @@ struct reapply_core *reapply_core_new(const struct reapply_host *host, void *ctx
 void reapply_core_free(struct reapply_core *c);
 /* Cargos come in their order, and stay until the core is freed. 0 or -ENOMEM. */
 int reapply_core_add(struct reapply_core *c, struct cargo *cargo);
+/* The same for a change without a cargo. Its bytes are needed only until it has its outcome. */
+int reapply_core_add_item(struct reapply_core *c, const struct journal_item *item, uint64_t ship,
+			  unsigned index);
 
 /* False: all changes have their outcome. */
 bool reapply_core_next(struct reapply_core *c, struct reapply_step *ret_step);
-/* True: the same step is to be tried again after a pause. */
+/* True: the same step is to be tried again after REAPPLY_RETRY_MS. */
 bool reapply_core_answer(struct reapply_core *c, int status, const void *rep);
 /* How many changes have ended so. */
 size_t reapply_core_count(const struct reapply_core *c, enum reapply_stage outcome);

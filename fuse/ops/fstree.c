@@ -17,6 +17,7 @@
 #include "fuse/coherence/lend.h"
 #include "fuse/ops/ops.h"
 #include "fuse/coherence/pages.h"
+#include "fuse/delegation/refused_pages.h"
 #include "fuse/delegation/ships.h"
 #include "fuse/delegation/tenure.h"
 #include "fuse/ops/writable.h"
@@ -320,6 +321,7 @@ void fstree_free(struct fstree *t)
 {
 	local_reads_stop(t);
 	client_free(t->client);
+	refused_pages_stop(t);
 	tenure_stop(t);
 	lend_stop(t);
 	early_release(t);

@@ -30,6 +30,7 @@
 #include "fuse/ops/removed.h"
 #include "fuse/request/reply.h"
 #include "fuse/coherence/stores.h"
+#include "fuse/delegation/refused_pages.h"
 #include "fuse/delegation/tenure.h"
 #include "wire/fileop.h"
 #include "wire/snapshot.h"
@@ -299,6 +300,42 @@ static bool matches_pages(const struct request *rq, int status, const struct msg
 	return !status && rq->in_pages && !(msg->flags & WRITE_APPEND) && rep->written == msg->data.len;
 }
 
+/* No system call waits for the answer to a write-back, and hardly a program asks later. */
+static void warn_of_lost_pages(const struct request *rq, int status)
+{
+	struct fstree *t = rq->t;
+
+	if (uv_now(t->loop) < t->warn_at_ms)
+		return;
+	t->warn_at_ms = uv_now(t->loop) + WARN_MS;
+	log_warn("mount", "data written to a memory mapping of inode %" PRIu64 " is lost: %s", rq->ino, strerror(-status));
+}
+
+/* The pages are not where the program has put them, so it gets an error all the same. */
+static void on_pages_kept(struct request *rq, int status)
+{
+	struct fstree *t = rq->t;
+	struct vnode *in = vnode_find(t->vnodes, rq->ino);
+
+	if (status < 0)
+		warn_of_lost_pages(rq, status);
+	reply_err(rq, -EIO);
+	io_end(t, in);
+}
+
+static void fail_write(struct request *rq, struct vnode *in, int status)
+{
+	const bool has_pages = rq->msg.write.flags & WRITE_PAGES;
+
+	if (has_pages && status == -EIO && refused_pages_keep(rq, in, on_pages_kept)) {
+		in->nr_io++;
+		return;
+	}
+	if (has_pages)
+		warn_of_lost_pages(rq, status);
+	reply_err(rq, status);
+}
+
 static void write_done(struct request *rq, int status, const void *rep_)
 {
 	struct vnode *in = vnode_find(rq->t->vnodes, rq->ino);
@@ -321,13 +358,7 @@ static void write_done(struct request *rq, int status, const void *rep_)
 	else
 		own_writes_spoil(in);
 	if (status < 0) {
-		/* No system call waits for this answer, and hardly a program asks later. */
-		if (rq->msg.write.flags & WRITE_PAGES && uv_now(t->loop) >= t->warn_at_ms) {
-			t->warn_at_ms = uv_now(t->loop) + WARN_MS;
-			log_warn("mount", "data written to a memory mapping of inode %" PRIu64 " is lost: %s",
-				 in->ino, strerror(-status));
-		}
-		reply_err(rq, status);
+		fail_write(rq, in, status);
 	} else {
 		bool kept;
 

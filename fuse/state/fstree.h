@@ -92,6 +92,7 @@ struct fstree {
 	struct caller_reader call_reader; /* placement.c */
 	uint64_t warn_of_append_at_ms;	  /* the same */
 	struct clean_pages clean;	  /* merge.c */
+	struct refused_pages *refused_pages; /* NULL: there were none lately */
 
 	/* op_lock.c */
 	struct filelocks *locks; /* held here */

@@ -2,6 +2,7 @@
 """mapped.py DIR DIR CASE [PID]: what is done in one mount of a directory must be seen in the other."""
 import contextlib
 import errno
+import glob
 import mmap
 import os
 import signal
@@ -66,9 +67,21 @@ def stopped(pid):
         os.kill(int(pid), signal.SIGCONT)
 
 
+def must_be_kept(fd, at, value):
+    """Both mounts have a conflict file of FD with VALUE at AT."""
+    name = os.path.basename(os.readlink(f"/proc/self/fd/{fd}"))
+    for top in sys.argv[1:3]:
+        found = []
+        for path in glob.glob(f"{top}/{name}.conflict-*"):
+            with open(path, "rb") as kept:
+                found.append(os.pread(kept.fileno(), len(value), at))
+        assert value in found, f"no conflict file in {top} has the store at {at}: {found}"
+
+
 def late(here, there, pid, next_server=None):
     """A page that comes late must not take back what was written meanwhile; the other pages are welcome."""
     memory, writer = mmap.mmap(here, 0), os.open(f"/proc/self/fd/{there}", os.O_WRONLY)
+    os.listdir(sys.argv[1])
     memory[0] = memory[100 * PAGE] = 1
     with stopped(pid):
         os.pwrite(writer, b"kept", 2000)
@@ -82,6 +95,9 @@ def late(here, there, pid, next_server=None):
     except OSError as error:
         assert error.errno == errno.EIO
     assert os.pread(there, 4, 2000) == b"kept" and (next_server or os.pread(there, 1, 100 * PAGE) == b"\1")
+    must_be_kept(here, 0, b"\1")
+    if os.pread(there, 1, 100 * PAGE) != b"\1":
+        must_be_kept(here, 100 * PAGE, b"\1")
     while memory[2000:2004] != b"kept":
         time.sleep(0.01)
     memory[0] = 2
@@ -102,6 +118,7 @@ def merged(here, there, pid):
             assert at and os.pread(there, 1, 0) == b"\1", "a store is lost without a word"
         except OSError as error:
             assert error.errno == errno.EIO and not at
+            must_be_kept(here, 0, b"\2")
         assert os.pread(there, 4, at) == b"kept"
 
 

@@ -153,6 +153,31 @@ bool journal_next(struct cargo *c, size_t *pos, struct journal_item *ret_item)
 	return false;
 }
 
+static size_t each_inode(struct wire_blob keys, size_t at, size_t end, journal_inode_fn fn,
+			 void *ctx)
+{
+	struct batch_item it;
+	size_t nr = 0;
+
+	for (; at < end && batch_next(keys.p, keys.len, &at, &it) > 0; nr++)
+		if (*(const char *)it.key == META_INODE)
+			fn(ctx, meta_key_inode(it.key, it.klen));
+	return nr;
+}
+
+/* An entry follows the keys of its change. Below level 11 there are no entries. */
+bool journal_each_changed(struct cargo *c, journal_inode_fn fn, void *ctx)
+{
+	const struct wire_blob keys = cargo_keys(c);
+	struct journal_item item;
+	size_t from = 0, nr = 0;
+
+	for (size_t at = 0; journal_next(c, &at, &item); from = at)
+		if (item.entry->type)
+			nr += each_inode(keys, from, at, fn, ctx);
+	return nr + each_inode(keys, from, keys.len, fn, ctx);
+}
+
 struct op_reapply journal_decode(const struct journal_item *item, union op_request *ret_req)
 {
 	struct wire_reader rd = wire_reader_of(&item->request);

@@ -57,6 +57,10 @@ int journal_add_blank(struct txn *txn);
 
 /* Steps through the entries of C from *POS, which is 0 at first. False at their end. */
 bool journal_next(struct cargo *c, size_t *pos, struct journal_item *ret_item);
+typedef void (*journal_inode_fn)(void *ctx, uint64_t ino);
+/* Calls FN for the inodes that the changes of C touch. False: C has only changes that no program would
+ * miss, such as access times. */
+bool journal_each_changed(struct cargo *c, journal_inode_fn fn, void *ctx);
 /* *RET_REQ borrows from the cargo, and the result from that. A write has no bytes yet. */
 struct op_reapply journal_decode(const struct journal_item *item, union op_request *ret_req);
 

@@ -11,6 +11,7 @@
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/log.h"
+#include "fuse/delegation/journal.h"
 #include "fuse/delegation/reapply.h"
 #include "fuse/delegation/window.h"
 #include "fuse/objects/upload.h"
@@ -80,9 +81,8 @@ static void note_lost_inode(void *ctx, uint64_t ino)
 static void lose(struct ship *sh, const char *why)
 {
 	struct ships *s = sh->t->ships;
-	struct batch_item it;
 
-	if (!sh->cargo)
+	if (!sh->cargo || !journal_each_changed(sh->cargo, note_lost_inode, sh->t))
 		return;
 	for (struct ship *later = sh; later; later = later->next)
 		if (later->cargo)
@@ -91,9 +91,6 @@ static void lose(struct ship *sh, const char *why)
 		reapply_rule_out(s->loading);
 	if (s->lost_last != UINT64_MAX)
 		log_warn("mount", "changes below %s in filesystem %u were not written back and are lost: %s", sh->t->m->conf.dir, sh->t->fs, why);
-	for (size_t at = 0; batch_next(sh->packed.keys.p, sh->packed.keys.len, &at, &it) > 0;)
-		if (*(const char *)it.key == META_INODE)
-			note_lost_inode(sh->t, meta_key_inode(it.key, it.klen));
 	mount_note_loss(sh->t->m);
 	sh->t->kept->nr_lost_ships++;
 	if (sh->msg.number > s->lost_last)

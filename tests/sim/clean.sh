@@ -53,6 +53,8 @@ timeout 1200 "$sim" --seed 879829813
 timeout 1200 "$sim" --seed 274 --scenario objects+bit-rot-blackout/contents
 # A read of several pages waits for a tier that is down.
 timeout 1200 "$sim" --seed 672266380
+# All replicas lose power while a mount has only an access time to write back.
+timeout 1200 "$sim" --seed 61974577
 # Two nodes lose power with records that the third, which is cut off, has not received.
 timeout 1200 "$sim" --seeds "1-$((${CFS_SIM_SEEDS:-2000} / 20 + 6))" --scenario cut-and-power/files
 # No seed picks these scenarios by itself. Short runs leave them out.

@@ -55,6 +55,7 @@ timeout 1200 "$sim" --seed 274 --scenario objects+bit-rot-blackout/contents
 timeout 1200 "$sim" --seed 672266380
 # All replicas lose power while a mount has only an access time to write back.
 timeout 1200 "$sim" --seed 61974577
+timeout 1200 "$sim" --seed 61975885
 # Two nodes lose power with records that the third, which is cut off, has not received.
 timeout 1200 "$sim" --seeds "1-$((${CFS_SIM_SEEDS:-2000} / 20 + 6))" --scenario cut-and-power/files
 # No seed picks these scenarios by itself. Short runs leave them out.

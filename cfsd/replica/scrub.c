@@ -67,6 +67,7 @@ struct scrub {
 	struct meta_key after; /* the last key that was compared */
 	bool is_save_due;
 	bool was_unreadable; /* until a scrub has read everything again */
+	bool knew_lost_blocks; /* The last scrub has reported some, and this replica had them as damaged. */
 	unsigned nr_passes; /* over the current range */
 	uint64_t nr_damaged; /* blocks of that range, in the last pass */
 	struct scrub_step *step; /* under way, or NULL */
@@ -136,7 +137,7 @@ static void begin(struct volume *v, struct scrub *sc, bool is_automatic)
 						   .is_automatic = is_automatic,
 						   .loss_lsn = store_loss(v->store).lsn };
 	sc->state.rate = SCRUB_RATE_AUTOMATIC;
-	v->removal.is_scrubbing = false;
+	v->removal.is_scrubbing = sc->knew_lost_blocks = false;
 	sc->state.ino = sc->state.block = sc->after.len = sc->nr_files = 0;
 	/* No resync will replace the only replica, so this scrub tells whether the error has
 	 * passed. */
@@ -739,11 +740,21 @@ bool scrub_step(struct volume *v)
 
 /* ---- who starts a scrub ---- */
 
+/* A replica that was away may have had those blocks, or their files are removed. */
+static bool is_report_outdated(const struct volume *v, struct scrub *sc)
+{
+	const bool is_damaged = damage_is_known(v->store);
+
+	sc->knew_lost_blocks |= is_damaged && sc->state.last.blocks_lost;
+	return sc->knew_lost_blocks && !is_damaged;
+}
+
 void scrub_tick(struct volume *v)
 {
 	const struct config_fs *fs = repl_config(v->repl);
 	struct scrub *sc = scrub_of(v);
 	struct scrub_moment now;
+	bool is_outdated;
 
 	if (!sc || is_running(sc))
 		return;
@@ -751,9 +762,12 @@ void scrub_tick(struct volume *v)
 				     .serving_s = (volume_now_ms(v) - sc->serving_ms) / 1000,
 				     .loss_lsn = store_loss(v->store).lsn,
 				     .are_all_in_sync = fs->nr_in_sync == fs->nr_members };
-	if (!scrub_is_due(&sc->state, &now))
+	is_outdated = is_report_outdated(v, sc) && now.are_all_in_sync;
+	if (!is_outdated && !scrub_is_due(&sc->state, &now))
 		return;
 	begin(v, sc, true);
+	if (is_outdated)
+		sc->state.rate = SCRUB_RATE_MANUAL;
 	save(v, sc);
 }
 

@@ -10,6 +10,7 @@
 #include "cfsd/disk/witness.h"
 #include "cfsd/objects/job.h"
 #include "cfsd/repair/census.h"
+#include "cfsd/replica/sync.h"
 #include "cfsd/store/damage.h"
 #include "cfsd/volume/commit.h"
 #include "cfsd/volume/data_loss.h"
@@ -265,6 +266,15 @@ static void begin_pass(struct volume *v, struct shard_fill *f, uint64_t loss, un
 	list_next(v, f);
 }
 
+/* Otherwise a power loss could bring the settled loss back, and it would count as a second fault. */
+static void on_settled(struct volume *v, int status)
+{
+	if (!v->serving)
+		return;
+	state_of(v)->is_settling = false;
+	state_of(v)->is_filled = !status;
+}
+
 /* A put or a deletion that is under way looks like a loss, so only a second pass believes it. */
 static void end_pass(struct volume *v, struct shard_fill *f)
 {
@@ -294,7 +304,7 @@ static void end_pass(struct volume *v, struct shard_fill *f)
 		data_loss_note_beyond_code(v);
 	data_loss_settle(v, f->loss);
 	f->filled_loss = f->loss;
-	f->is_filled = f->was_lacking;
+	f->is_settling = f->was_lacking && !sync_start_own(v, INODE_ROOT, on_settled);
 	f->is_checked = true;
 	witness_note_replicating(store_witness(v->store));
 	f->due_ms = volume_now_ms(v) + (f->was_lacking ? SOON_MS : DAY_MS);
@@ -326,6 +336,8 @@ void shard_fill_step(struct volume *v)
 		continue_pass(v, f);
 		return;
 	}
+	if (f->is_settling)
+		return;
 	f->due_ms = f->due_ms ?: now + SOON_MS;
 	causes = data_loss_of_shards(v, &loss);
 	if (store_meta(v->store)->unreadable) {

@@ -127,6 +127,7 @@ struct shard_fill {
 	bool was_lacking; /* when the pass began */
 	bool has_lost_data; /* and the volume had recorded a loss, or was new */
 	bool is_checked; /* A pass has succeeded since the serving began. */
+	bool is_settling; /* It is filled, and waits until the record of that is durable. */
 	bool is_filled; /* The configuration still has to hear of that. */
 	bool had_lost; /* in the pass before */
 	int error; /* of the last pass */

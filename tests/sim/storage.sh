@@ -21,6 +21,8 @@ run $((4 + seeds / 80)) storage+crossed/old-backup,failover,3
 run $((15 + seeds / 50)) storage+comeback
 run $((4 + seeds / 100)) storage+restores
 run $((4 + seeds / 100)) storage+restores-power
+# The power fails right after a restored shard volume has become whole, and another one is restored.
+timeout 1200 "$sim" --seed 61978777
 for path in packs "packed heads" coded decodes "rebuilt shards" "moves between disks" "reads from former volumes"; do
 	grep -qE " [1-9][0-9]* $path" <<<"$taken" || { echo "there were no $path"; exit 1; }
 done

@@ -266,7 +266,8 @@ static void begin_pass(struct volume *v, struct shard_fill *f, uint64_t loss, un
 	list_next(v, f);
 }
 
-/* Otherwise a power loss could bring the settled loss back, and it would count as a second fault. */
+/* Otherwise a power loss could bring the settled loss back, and it would count as a second fault.
+ */
 static void on_settled(struct volume *v, int status)
 {
 	if (!v->serving)
@@ -315,7 +316,9 @@ static void continue_pass(struct volume *v, struct shard_fill *f)
 	for (struct fill_job *job = f->jobs; job < f->jobs + FILL_JOBS; job++)
 		if (job->is_running && !job->call.call)
 			advance_job(v, job);
-	if (f->nr_absent > (f->was_lacking ? 0 : UNDER_WAY_MAX) && mark(v, SHARDS_LACKING))
+	/* A power loss cuts puts and deletions short too, and must not count as a fault of the
+	 * slot. */
+	if (f->nr_absent > UNDER_WAY_MAX && mark(v, SHARDS_LACKING))
 		f->was_lacking = true;
 	if (f->is_listing && !f->list.call)
 		take_page(f);

@@ -23,6 +23,8 @@ run $((4 + seeds / 100)) storage+restores
 run $((4 + seeds / 100)) storage+restores-power
 # The power fails right after a restored shard volume has become whole, and another one is restored.
 timeout 1200 "$sim" --seed 61978777
+# A node is restored while the power loss of the others has left a put and a deletion half done.
+timeout 1200 "$sim" --seed 505331977
 for path in packs "packed heads" coded decodes "rebuilt shards" "moves between disks" "reads from former volumes"; do
 	grep -qE " [1-9][0-9]* $path" <<<"$taken" || { echo "there were no $path"; exit 1; }
 done

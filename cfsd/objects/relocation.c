@@ -341,11 +341,15 @@ bool relocation_may_free(const struct volume *v)
 	return has_any_to_code(v) && coding_frees_space(v) && can_code(v);
 }
 
+/* On a busy node, one object can take longer than PROGRESS_MS. */
 bool relocation_is_freeing(const struct volume *v)
 {
-	const uint64_t coded_ms = v->serving->objects.relocation.coded_ms;
+	const struct relocation *s = &v->serving->objects.relocation;
+	bool is_coding = s->coded_ms && volume_now_ms(v) < s->coded_ms + PROGRESS_MS;
 
-	return coded_ms && volume_now_ms(v) < coded_ms + PROGRESS_MS && relocation_may_free(v);
+	for (const struct relocation_job *job = s->jobs; job < s->jobs + RELOCATION_JOBS; job++)
+		is_coding |= job->state != JOB_FREE && job->goal == GOAL_STRIPE;
+	return is_coding && relocation_may_free(v);
 }
 
 void relocation_release(struct object_service *s)

@@ -67,7 +67,8 @@ struct scrub {
 	struct meta_key after; /* the last key that was compared */
 	bool is_save_due;
 	bool was_unreadable; /* until a scrub has read everything again */
-	bool knew_lost_blocks; /* The last scrub has reported some, and this replica had them as damaged. */
+	bool knew_lost_blocks; /* The last scrub has reported some, and this replica had them as
+				  damaged. */
 	unsigned nr_passes; /* over the current range */
 	uint64_t nr_damaged; /* blocks of that range, in the last pass */
 	struct scrub_step *step; /* under way, or NULL */

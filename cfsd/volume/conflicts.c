@@ -42,7 +42,8 @@ static unsigned list_conflicts(struct volume *v, json_t *paths)
 
 		if (!r)
 			batch_del(&v->txn.meta, s.at.key, s.at.klen);
-		if (r > 0 && count++ < NAMED_MAX)
+		if (r > 0 && !(c.dir == INODE_ROOT && conflict_is_settled(view, c.ino)) &&
+		    count++ < NAMED_MAX)
 			json_array_append_new(paths, json_string(c.path));
 	}
 	return count;

@@ -2,8 +2,10 @@
 #include "fs/reapply/conflict.h"
 
 #include <errno.h>
+#include <sys/stat.h>
 
 #include "fs/inode/dentry.h"
+#include "fs/inode/inode.h"
 
 int conflict_save(struct txn *txn, const struct wire_conflict *c)
 {
@@ -22,4 +24,11 @@ int conflict_load(const struct fs_view *view, const struct batch_item *it,
 			      dentry_load(view, ret_c->dir, ret_c->entry, &de);
 
 	return r == -ENOENT ? 0 : r < 0 ? r : de.ino == ret_c->ino;
+}
+
+bool conflict_is_settled(const struct fs_view *view, uint64_t ino)
+{
+	struct inode in;
+
+	return !inode_load(view, ino, &in) && S_ISDIR(in.mode) && !in.size;
 }

@@ -23,12 +23,22 @@ static int check_number(const struct fs_view *view, uint64_t ino)
 	return r == -ESTALE ? 0 : r ?: -EALREADY;
 }
 
+static bool is_removed(const struct fs_view *view, uint64_t dir)
+{
+	struct inode in;
+	const int r = inode_load(view, dir, &in);
+
+	return r ? r == -ESTALE : !in.nlink;
+}
+
 int reapply_check_name(const struct fs_view *view, uint64_t dir, const char *name,
 		       uint64_t expected)
 {
 	struct dentry de = { 0 };
 	const int r = dentry_check_name(name) ?: dentry_load(view, dir, name, &de);
 
+	if (r == -ENOENT && !expected && is_removed(view, dir))
+		return -ESTALE;
 	if (r < 0 && (r != -ENOENT || expected))
 		return r;
 	return de.ino == expected ? 0 : -ENOTUNIQ;

@@ -17,7 +17,8 @@ uint32_t reapply_rights(const struct inode *in);
 /* The new inode and the subject. -EALREADY: the first exists; -ESTALE: the second has gone. */
 int reapply_check_inodes(const struct fs_view *view, uint64_t session,
 			 const struct wire_reapply_guard *g);
-/* Does the name lead to EXPECTED? That is 0 for a free one. -ENOENT: it has gone. */
+/* Does the name lead to EXPECTED? That is 0 for a free one. -ENOENT: it has gone.
+ * -ESTALE: the directory of the free name has gone. */
 int reapply_check_name(const struct fs_view *view, uint64_t dir, const char *name,
 		       uint64_t expected);
 

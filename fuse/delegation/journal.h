@@ -14,8 +14,8 @@
 enum journal_flag {
 	JOURNAL_NAMELESS = 1, /* The subject had no name, and could not get one. */
 	JOURNAL_LOCK_LOST = 2, /* Its user has lost a lock since, or its job its lease. */
-	/* In a cargo's first entry: changes before the cargo are lost, or the cluster's level has no
-	 * guards. */
+	/* In a cargo's first entry: changes before the cargo are lost, or the cluster's level has
+	 * no guards. */
 	JOURNAL_RULED_OUT = 4,
 };
 
@@ -60,8 +60,8 @@ int journal_add_blank(struct txn *txn, uint8_t flags);
 /* Steps through the entries of C from *POS, which is 0 at first. False at their end. */
 bool journal_next(struct cargo *c, size_t *pos, struct journal_item *ret_item);
 typedef void (*journal_inode_fn)(void *ctx, uint64_t ino);
-/* Calls FN for the inodes that the changes of C touch. False: C has only changes that no program would
- * miss, such as access times. */
+/* Calls FN for the inodes that the changes of C touch. False: C has only changes that no program
+ * would miss, such as access times. */
 bool journal_each_changed(struct cargo *c, journal_inode_fn fn, void *ctx);
 /* *RET_REQ borrows from the cargo, and the result from that. A write has no bytes yet. */
 struct op_reapply journal_decode(const struct journal_item *item, union op_request *ret_req);

@@ -42,8 +42,9 @@ static void missed(void *ctx, enum reapply_stage outcome, uint64_t ino, const ch
 	t->kept->nr_lost_ships++;
 	mount_note_loss(t->m);
 	if (outcome != REAPPLY_KEPT)
-		log_warn("mount", "a change of %s%sinode %" PRIu64 " below %s %s: %s", entry ?: "",
-			 entry ? " in " : "", fstree_st_ino(t, ino), t->m->conf.dir,
+		log_warn("mount",
+			 "a change of %s%sinode %" PRIu64 " below %s (find -inum names it) %s: %s",
+			 entry ?: "", entry ? " in " : "", fstree_st_ino(t, ino), t->m->conf.dir,
 			 outcome == REAPPLY_LOST ? "is lost" : "is left out",
 			 status == -ENOTUNIQ ? "another node has changed or locked it since" :
 					       strerror(-status));

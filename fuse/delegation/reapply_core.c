@@ -500,14 +500,14 @@ static void succeed(struct reapply_core *c, const struct op_reapply *row, const 
 }
 
 /* What a rename was to move still has a name, or another node has removed it. So has the file of a
- * link that finds none. */
+ * link that finds none. After ESTALE, the directory of the new name has gone. */
 static void fail(struct reapply_core *c, const struct op_reapply *row, int status)
 {
 	const struct journal_entry *e = present(c)->item.entry;
 
 	if (e->stage == REAPPLY_IN_PLACE)
 		leave_place(c, row->kind, status);
-	else if (e->stage == REAPPLY_BESIDE && row->kind != OP_RENAMES)
+	else if (e->stage == REAPPLY_BESIDE && (row->kind != OP_RENAMES || status == -ESTALE))
 		leave_dir(c);
 	else if (row->kind == OP_RENAMES || (e->named && status == -ENOENT))
 		miss(c, REAPPLY_LEFT_OUT, status);

@@ -13,6 +13,7 @@
 
 #include "fs/kv/store_keys.h"
 #include "fs/ops/content.h"
+#include "fs/reapply/conflict.h"
 #include "fs/reapply/guard.h"
 #include "tests/lib/fs_fixture.h"
 #include "tests/lib/fs_random.h"
@@ -361,6 +362,34 @@ Test(reapply, files_of_a_removed_directory_go_into_one_of_their_user)
 	kept = found_in(INODE_ROOT, last_path);
 	cr_assert(kept.uid == USER && kept.mode == (S_IFDIR | 0700) && kept.size == 2);
 	must_have(file, "ours", 4);
+}
+
+Test(reapply, so_does_a_file_that_was_moved_there)
+{
+	const uint64_t from = make_on_both(INODE_ROOT, "from", S_IFDIR | 0777),
+		       to = make_on_both(INODE_ROOT, "to", S_IFDIR | 0777);
+	struct msg_rmdir_rep rep;
+
+	make_on_both(from, "f", S_IFREG | 0666);
+	cut_off();
+	ALONE(rename, .cred = { USER, USER }, .parent = from, .entry = "f", .new_parent = to,
+	      .new_entry = "g");
+	cr_assert(!FS_RUN(&server, rmdir, &rep, .parent = INODE_ROOT, .entry = "to"));
+	come_back();
+	cr_assert(counts[REAPPLY_KEPT] == 1 && found_in(INODE_ROOT, last_path).size == 1);
+	cr_assert_eq(found_in(INODE_ROOT, "from").size, 0);
+}
+
+Test(reapply, an_emptied_conflict_directory_is_settled)
+{
+	const uint64_t dir = make_on_both(INODE_ROOT, "d", S_IFDIR | 0777),
+		       file = make_on_both(dir, "f", S_IFREG | 0666);
+	const struct fs_view *view = store_view(server.store);
+	struct msg_unlink_rep rep;
+
+	cr_assert(!conflict_is_settled(view, dir) && !conflict_is_settled(view, file));
+	cr_assert(!FS_RUN(&server, unlink, &rep, .parent = dir, .entry = "f"));
+	cr_assert(conflict_is_settled(store_view(server.store), dir));
 }
 
 Test(reapply, a_long_name_is_cut_between_characters)

@@ -248,6 +248,13 @@ static bool may_get(const struct play *p, const struct search *s, const struct c
 	       !config_fs_occupies(p->c, s->fs, n->id);
 }
 
+/* No replica gives up a rack of its own for the sake of its class. */
+static bool crowds_rack(const struct play *p, const struct search *s, uint32_t from, uint32_t to)
+{
+	return s->disk_class &&
+	       config_rack_mates(p->c, s->fs, to, from) > config_rack_mates(p->c, s->fs, from, 0);
+}
+
 /* The leader knows the size only of data volumes, and a node that loses a disk knows none. */
 static bool needs_order(const struct play *p, const struct config_fs *fs, uint32_t from)
 {
@@ -262,6 +269,7 @@ static bool needs_order(const struct play *p, const struct config_fs *fs, uint32
  */
 static void place_elsewhere(struct play *p, struct search *s, uint32_t from, uint64_t room)
 {
+	const char *where = s->disk_class ? "on a disk of its class" : "on another disk";
 	bool has_silent = false, has_small = false;
 	struct disk *best = NULL;
 
@@ -269,6 +277,10 @@ static void place_elsewhere(struct play *p, struct search *s, uint32_t from, uin
 		uint64_t there;
 		struct disk *d = may_get(p, s, n) ? best_disk(p, s, n->id, false, &there) : NULL;
 
+		if (d && there > s->bytes && crowds_rack(p, s, from, n->id)) {
+			where = "on a disk of its class in a rack without its other replicas";
+			continue;
+		}
 		has_silent |= !d && may_get(p, s, n);
 		has_small |= d && there <= s->bytes;
 		if (d && (!best || there > room)) {
@@ -279,8 +291,7 @@ static void place_elsewhere(struct play *p, struct search *s, uint32_t from, uin
 	if (!best && has_silent)
 		return;
 	if (!best || room <= s->bytes) {
-		lack(p, s->fs, s->bytes + 1, MIN(room, s->bytes),
-		     s->disk_class ? "on a disk of its class" : "on another disk");
+		lack(p, s->fs, s->bytes + 1, MIN(room, s->bytes), where);
 		return;
 	}
 	best->free -= s->bytes;

@@ -85,7 +85,16 @@ def storage_class(w):
                                    f"only {holders} have a disk of that class"))
         fs.settings.pop("class", None)  # The cluster may have known the old classes at first.
         return
-    eventually(lambda: w.lab.cfs(command))
+    has_few_racks = len({w.model.racks.get(node, node) for node in holders}) < fs.copies
+
+    def is_set():
+        result = w.lab.cfs(command, check=False)
+        is_refused = has_few_racks and "nothing was changed" in result.said and "in a rack without" in result.said
+        require(not result.returncode or is_refused, f"cfs {command} has failed:\n{result.said}")
+        return not is_refused
+
+    if not eventually(is_set):
+        return
     fs.settings["class"] = wanted
     wrong = [disk for disk in w.lab.query("disk list") if fs.name in disk["replicas"] and disk["class"] != wanted]
     require(not wrong, f"cfs {command} has returned, but it has replicas on {wrong}")

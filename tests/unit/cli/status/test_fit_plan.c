@@ -197,6 +197,29 @@ Test(fit_plan, a_class_offers_only_its_own_disks)
 	cr_assert_not(fits());
 }
 
+Test(fit_plan, a_class_takes_no_replica_into_the_rack_of_another)
+{
+	struct config_fs *fs = c->fs;
+
+	fs->members[fs->nr_members++] = fs->in_sync[fs->nr_in_sync++] = 2;
+	fs->copies = 2;
+	json_array_append_new(json_object_get(json_array_get(disks, 1), "replicas"),
+			      json_string(fs->name));
+	for (uint32_t node = 1; node <= NODES; node++) {
+		const bool is_ssd = node == 1 || node == 3;
+
+		json_object_set_new(json_array_get(disks, node - 1), "class",
+				    json_string(is_ssd ? "ssd" : "hdd"));
+		c->nodes[node - 1].classes = 1 << (is_ssd ? CLASS_SSD : CLASS_HDD);
+	}
+	begin()->storage[STORAGE_CLASS] = CLASS_SSD;
+	cr_assert(fits());
+	strcpy(c->nodes[0].rack, "right");
+	strcpy(c->nodes[2].rack, "right");
+	begin()->storage[STORAGE_CLASS] = CLASS_SSD;
+	cr_assert(!fits() && strstr(plan.why, "in a rack without its other replicas"));
+}
+
 Test(fit_plan, a_drain_needs_one_disk_for_each_replica)
 {
 	spread(55);

@@ -27,9 +27,9 @@ AM_CPPFLAGS = -include config.h -I$(top_srcdir) -I$(top_builddir) \
 	$(UV_CFLAGS) $(OPENSSL_CFLAGS) $(ZSTD_CFLAGS) $(ISAL_CFLAGS) $(JANSSON_CFLAGS) $(RAFT_CFLAGS) \
 	$(FUSE_CFLAGS) $(PROTOBUF_C_CFLAGS) $(MNL_CFLAGS) $(NFTABLES_CFLAGS) \
 	$(NL_CFLAGS) $(EXPAT_CFLAGS) $(IBVERBS_CFLAGS) $(QUORUM_CFLAGS)
-AM_CFLAGS = -std=gnu11 -pthread $(ARCH_CFLAGS) $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
+AM_CFLAGS = $(C_STANDARD) -pthread $(ARCH_CFLAGS) $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
 # LevelDB may be built without type information; its subclasses must not need any.
-AM_CXXFLAGS = -pthread -fno-rtti -Wall -Wextra
+AM_CXXFLAGS = $(CXX_STANDARD) -pthread -fno-rtti -Wall -Wextra
 AM_LDFLAGS = -pthread $(SANITIZER_CFLAGS) -Wl,--as-needed
 
 # What a program links: say  cfsd_cfsd_LDADD = $(cfs_ldadd).  Archives from the top layer down.

@@ -24,6 +24,23 @@ AC_SUBST([ARFLAGS], [cr])
 # Debian's -D_FILE_OFFSET_BITS is a no-op on 64 bit machines, and libfuse insists on it.
 AC_SYS_LARGEFILE
 
+# ---- language standards ----------------------------------------------------------------------
+# C23 and C++23. The compilers of Debian 12 know them only by their names as drafts.
+# CFS_STANDARD(VARIABLE, FLAGS-VARIABLE, NAME, DRAFT-NAME)
+AC_DEFUN([CFS_STANDARD], [
+	AC_MSG_CHECKING([for the option that selects $3])
+	saved_flags=$[]$2
+	$2="$[]$2 -std=$3"
+	AC_COMPILE_IFELSE([AC_LANG_PROGRAM()], [$1=-std=$3], [$1=-std=$4])
+	$2=$saved_flags
+	AC_MSG_RESULT([$[]$1])
+	AC_SUBST([$1])
+])
+CFS_STANDARD([C_STANDARD], [CFLAGS], [gnu23], [gnu2x])
+AC_LANG_PUSH([C++])
+CFS_STANDARD([CXX_STANDARD], [CXXFLAGS], [gnu++23], [gnu++2b])
+AC_LANG_POP([C++])
+
 # ---- architecture ----------------------------------------------------------------------------
 AC_CANONICAL_HOST
 # On arm64, char and floating point are made to behave as on x86-64, so that all nodes agree.

@@ -39,8 +39,8 @@ check_from() # INDEX
 	for ((i = $1; i < ${#files[@]}; i += NR_WORKERS)); do
 		file=${files[i]}
 		case $file in
-		*.[ch]) language=(-x c -std=gnu11) ;;
-		*) language=(-x c++) ;;
+		*.[ch]) language=(-x c -std=gnu23) ;;
+		*) language=(-x c++ -std=gnu++23) ;;
 		esac
 		findings=$("$TOOL" --quiet "$top/$file" -- "${language[@]}" "${cppflags[@]}" 2>&1 | own_findings "$top/$file") ||
 			{ printf '%s\n%s: clang-tidy failed\n' "$findings" "$file"; status=1; }

@@ -253,7 +253,8 @@ static int start_procfs(struct daemon *d, unsigned pid_bits)
 					 .config = host_config,
 					 .node_conn = host_node_conn,
 					 .file_op = host_file_op,
-					 .proof = caller_proof };
+					 .proof = caller_proof,
+					 .state_dir = d->mount.conf.state_dir };
 	r = procfs_new(&d->host, &d->procfs, &d->proc);
 	subtree_complete(&d->proc.ops);
 	if (r == 0)

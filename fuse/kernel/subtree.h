@@ -75,6 +75,7 @@ struct subtree_host {
 	void (*file_op)(void *ctx, uint32_t fs, enum msg_type type, void *req, rpc_done done, void *done_ctx);
 	/* Groups and capabilities of a thread that waits for an answer, for cred.proof; the caller frees the bytes. */
 	int (*proof)(uint32_t thread, struct wire_blob *ret_proof);
+	const char *state_dir; /* cfsd's, which lists the node's jobs; NULL: there are none */
 };
 
 #endif

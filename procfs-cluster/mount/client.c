@@ -58,10 +58,9 @@ struct ask {
 
 static void reply_ident(struct ask *a, int status, const struct ident *id)
 {
-	const struct fuse_ctx *who = fuse_req_ctx(a->req);
 	struct fuse_entry_param e;
 
-	if (!status && proc_is_hidden(id->hide, PROC_HIDE_ALL, who->uid, who->gid, id->file_uid, id->file_gid))
+	if (!status && tree_is_process(a->node.id) && dir_hides(a->fs, fuse_req_ctx(a->req), id))
 		status = -ESRCH;
 	if (status) {
 		subtree_reply_err(a->req, status == -ESRCH ? ENOENT : -status);
@@ -297,6 +296,8 @@ int procfs_new(const struct subtree_host *host, struct procfs **ret_fs, struct s
 	fs->last_fh = uv_hrtime();
 	fs->proc_fd = open("/proc", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	r = fs->proc_fd < 0 ? -errno : remote_new(host, &fs->remote);
+	if (!r && !(fs->sandboxes = sandboxes_new(host, fs->proc_fd)))
+		r = -ENOMEM;
 	if (!r)
 		r = file_openings_new(fs);
 	if (!r)
@@ -334,6 +335,7 @@ void procfs_free(struct procfs *fs)
 	summary_cache_release(&fs->rows);
 	failures_release(&fs->failures);
 	mirror_release(&fs->mirror);
+	sandboxes_free(fs->sandboxes);
 	if (fs->proc_fd >= 0)
 		close(fs->proc_fd);
 	free(fs);

@@ -367,9 +367,11 @@ static void ask(struct control *c, const struct tree_node *node, uint32_t uid)
 	}
 }
 
-void control_write(struct procfs *fs, const struct tree_node *node, uint32_t uid, uint32_t writer, const char *buf,
+void control_write(struct procfs *fs, const struct tree_node *node, const struct fuse_ctx *who, const char *buf,
 		   size_t len, control_done done, void *ctx, struct control **ret_c)
 {
+	const bool is_confined = sandbox_reach(fs->sandboxes, who, tree_is_process(node->id) ? node->cpid : 0) != REACH_ALL;
+	const uint32_t uid = who->uid;
 	const struct config *config = fs->host->config(fs->host->ctx);
 	struct control *c = malloc(sizeof(*c));
 	int r;
@@ -381,15 +383,15 @@ void control_write(struct procfs *fs, const struct tree_node *node, uint32_t uid
 	}
 	*c = (struct control){ .fs = fs, .id = node->id, .uid = uid, .object = node->cpid, .done = done, .ctx = ctx };
 	control_quote(text_of(buf, len), c->written);
-	r = parse(c, node, config, buf, len);
+	r = is_confined ? -EPERM : parse(c, node, config, buf, len);
 	if (r < 0) {
-		record(c, r, NULL);
+		record(c, r, is_confined ? "the writer is in a sandbox or a container, or has no_new_privs: write from outside" : NULL);
 		free(c);
 		done(ctx, r);
 		return;
 	}
 	c->req = (struct msg_proc_control_req){ .cpid = node->cpid, .uid = uid, .verb = tree_entry(node->id)->name, .argument = c->argument };
-	c->req.writer = cpid_make(fs->host->pid_bits, fs->host->node_id, writer);
+	c->req.writer = cpid_make(fs->host->pid_bits, fs->host->node_id, (uint32_t)who->pid);
 	*ret_c = c;
 	ask(c, node, uid);
 }

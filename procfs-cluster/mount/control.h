@@ -31,7 +31,7 @@ int control_parse_goto(const struct config *c, const char *buf, size_t len, char
  * asked for is done. ret_c (written before DONE): to be given to control_abandon() as long as DONE was not called; NULL when it
  * was refused at once. The reason of a failure goes to FS->failures.
  */
-void control_write(struct procfs *fs, const struct tree_node *node, uint32_t uid, uint32_t writer, const char *buf,
+void control_write(struct procfs *fs, const struct tree_node *node, const struct fuse_ctx *who, const char *buf,
 		   size_t len, control_done done, void *ctx, struct control **ret_c);
 /*
  * The writer wants to cancel. Call it repeatedly until DONE is called, with -EINTR or with the outcome of a move that was too far

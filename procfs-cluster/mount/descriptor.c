@@ -47,6 +47,7 @@ void descriptor_answer(struct procfs *fs, fuse_req_t req, const struct tree_node
 {
 	uint32_t timeout_ms = nodes_patience(fs->nodes, id->node, TIMEOUT_MS);
 	struct question *q = timeout_ms ? malloc(sizeof(*q)) : NULL;
+	const struct fuse_ctx *who = fuse_req_ctx(req);
 
 	if (!q) {
 		fuse_reply_err(req, timeout_ms ? ENOMEM : EHOSTUNREACH);
@@ -56,7 +57,8 @@ void descriptor_answer(struct procfs *fs, fuse_req_t req, const struct tree_node
 		.fs = fs, .req = req, .node = *node, .id = *id, .for_attr = for_attr
 	};
 	snprintf(q->path, sizeof(q->path), "fd/%u", node->number);
-	q->msg = (struct msg_proc_link_req){ node->cpid, fuse_req_ctx(req)->uid,
-					     fuse_req_ctx(req)->gid, q->path };
+	q->msg = (struct msg_proc_link_req){ node->cpid, who->uid, who->gid, q->path };
+	if (sandbox_reach(fs->sandboxes, who, node->cpid) != REACH_ALL)
+		q->msg.uid = q->msg.gid = SANDBOX_ID;
 	remote_call(fs->remote, id->node, MSG_proc_link, &q->msg, timeout_ms, answered, q);
 }

@@ -143,6 +143,15 @@ static void reply_failed(struct dir *d, int status)
 
 /* ---- collecting ---- */
 
+bool dir_hides(struct procfs *fs, const struct fuse_ctx *who, const struct ident *id)
+{
+	const enum sandbox_reach reach = sandbox_recent_reach(fs->sandboxes, who, id->cpid);
+
+	if (reach == REACH_ALL)
+		return proc_is_hidden(id->hide, PROC_HIDE_ALL, who->uid, who->gid, id->file_uid, id->file_gid);
+	return reach == REACH_NOTHING || id->hide >= PROC_HIDE_ALL;
+}
+
 static void scanned(void *ctx, struct scan *scan, struct snapshot *snapshot)
 {
 	struct dir *d = ctx;
@@ -159,7 +168,7 @@ static void scanned(void *ctx, struct scan *scan, struct snapshot *snapshot)
 	if (d->node.id == TREE_ROOT && scans_wants_root(d->fs->scans, (uint32_t)who->pid))
 		d->numbers[i++] = 1;
 	for (struct snapshot_proc *p = NULL; (p = snapshot_next(snapshot, p));)
-		if (!proc_is_hidden(p->id.hide, PROC_HIDE_ALL, who->uid, who->gid, p->id.file_uid, p->id.file_gid))
+		if (!dir_hides(d->fs, who, &p->id))
 			d->numbers[i++] = p->id.cpid;
 	d->nr_numbers = i;
 	reply_opened(d);
@@ -196,8 +205,8 @@ static void listed(void *ctx, int status)
 
 static void list(struct dir *d, const struct tree_node *node, void (*done)(void *ctx, int status))
 {
-	show_init(&d->show, d->fs, d->req, done, d);
 	d->show.node = *node;
+	show_init(&d->show, d->fs, d->req, done, d);
 	show_start(&d->show);
 }
 

@@ -13,6 +13,8 @@
 
 /* ID: the process a node belongs to; all 0 for what belongs to none. */
 void dir_entry_param(const struct tree_node *node, const struct ident *id, struct fuse_entry_param *ret);
+/* Does the process ID not exist for WHO? */
+bool dir_hides(struct procfs *fs, const struct fuse_ctx *who, const struct ident *id);
 /* Answers the lookup of a descriptor or thread: whether it is there is seen in the listing of its directory. */
 void dir_lookup_below(struct procfs *fs, fuse_req_t req, const struct tree_node *node);
 

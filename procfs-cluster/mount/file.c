@@ -91,8 +91,8 @@ static struct file *file_new(struct procfs *fs, fuse_req_t req, fuse_ino_t ino, 
 		fuse_reply_err(req, r ? ESTALE : ENOMEM);
 		return NULL;
 	}
-	show_init(&f->show, fs, req, shown, f);
 	f->show.node = node;
+	show_init(&f->show, fs, req, shown, f);
 	f->req = req;
 	wire_writer_init(&f->content);
 	return f;
@@ -453,5 +453,5 @@ void file_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, of
 	uv_timer_init(fs->host->loop, &w->timer);
 	w->timer.data = w;
 	fuse_req_interrupt_func(req, write_interrupted, w);
-	control_write(fs, &node, fuse_req_ctx(req)->uid, w->caller, buf, size, write_done, w, &w->control);
+	control_write(fs, &node, fuse_req_ctx(req), buf, size, write_done, w, &w->control);
 }

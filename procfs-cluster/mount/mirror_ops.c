@@ -78,8 +78,8 @@ void mirror_op_lookup(struct procfs *fs, fuse_req_t req, const struct mirror_pla
 		return;
 	}
 	l->req = req;
-	show_init(&l->show, fs, req, looked_up, l);
 	l->show.place = place;
+	show_init(&l->show, fs, req, looked_up, l);
 	l->show.only_kind = true;
 	show_place(&l->show);
 }

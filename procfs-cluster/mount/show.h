@@ -9,6 +9,7 @@
 #include "procfs-cluster/mount/failures.h"
 #include "procfs-cluster/query/locate.h"
 #include "procfs-cluster/mount/mirror.h"
+#include "procfs-cluster/mount/sandbox.h"
 #include "procfs-cluster/query/scans.h"
 #include "procfs-cluster/mount/tree.h"
 #include "procfs-cluster/query/summary_cache.h"
@@ -23,6 +24,7 @@ struct procfs {
 	struct scans *scans;
 	struct summary_cache sums, rows; /* of a large cluster: without the rows, and with them */
 	int proc_fd; /* the reader's node */
+	struct sandboxes *sandboxes;
 	/* Open files and directories, by the numbers that the kernel has for them. Those that an earlier daemon of the mount
 	   gave are smaller: what is read through one is made anew. */
 	struct file *files;
@@ -43,6 +45,7 @@ struct show {
 	struct tree_node node;
 	const struct tree_entry *entry;
 	uint32_t uid, gid, caller; /* who reads: user, group, thread */
+	bool is_barred;		   /* The reader is in a sandbox that shows no process. */
 	struct wire_writer out;
 	show_done done;
 	void *ctx;
@@ -67,7 +70,7 @@ struct show {
 	int kind;	/* enum path_kind */
 };
 
-/* Prepares a zeroed S for the caller of REQ. */
+/* Prepares S for the caller of REQ. It is zeroed, but for NODE or PLACE. */
 void show_init(struct show *s, struct procfs *fs, fuse_req_t req, show_done done, void *ctx);
 /* Takes the place of show_start() for the file at s->place, which may have no inode yet. */
 void show_place(struct show *s);

@@ -146,7 +146,10 @@ void show_place(struct show *s)
 			show_end(s, -EHOSTUNREACH);
 		break;
 	case MIRROR_PROCESS:
-		locate(s->fs->locator, s->place.id, LOCATE_AGE_MS, located, s);
+		if (s->is_barred)
+			show_end(s, -ENOENT);
+		else
+			locate(s->fs->locator, s->place.id, LOCATE_AGE_MS, located, s);
 		break;
 	case MIRROR_CPUS:
 		if (nodes_are_many(s->fs->nodes))

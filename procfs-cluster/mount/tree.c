@@ -143,13 +143,22 @@ void tree_path(enum tree_id id, char *buf, size_t size)
 		snprintf(buf, size, "%s/%s/%s", entries[parent->parent].name, parent->name, e->name);
 }
 
+bool tree_is_public(enum tree_id id)
+{
+	const struct tree_entry *e = tree_entry(id);
+
+	return (e->show == show_process || e->show == show_thread) && (proc_file_info(e->arg)->flags & (PF_BULK | PF_OWNER)) == PF_BULK;
+}
+
 void show_start(struct show *s)
 {
 	s->entry = tree_entry(s->node.id);
 	s->id = (struct ident){ 0 };
 	s->located_again = false;
 	wire_writer_init(&s->out);
-	if (s->entry->show)
+	if (s->is_barred)
+		show_end(s, -ENOENT);
+	else if (s->entry->show)
 		s->entry->show(s);
 	else
 		show_end(s, 0);

@@ -81,6 +81,8 @@ const struct tree_entry *tree_child_of_many(enum tree_id parent);
 const struct tree_entry *tree_child_at(enum tree_id parent, size_t index);
 /* True for what belongs to a process. */
 bool tree_is_process(enum tree_id id);
+/* True for the files of a process that everybody may read, and that ps reads by the thousand. */
+bool tree_is_public(enum tree_id id);
 /* True for a row of controls.def. */
 bool tree_is_control(enum tree_id id);
 /* True for a row of extra.def. */

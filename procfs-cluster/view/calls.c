@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <linux/audit.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
@@ -16,8 +17,10 @@
 #include <string.h>
 #include <sys/fsuid.h>
 #include <sys/ioctl.h>
+#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -27,6 +30,7 @@
 #include "common/proc.h"
 #include "common/unix.h"
 #include "procfs-cluster/affinity.h"
+#include "procfs-cluster/voucher.h"
 
 #if defined(__x86_64__)
 #define ARCH AUDIT_ARCH_X86_64
@@ -87,42 +91,55 @@ static int install_filter(unsigned pid_bits)
 /* ---- the answers: each a result, or -errno ---- */
 
 struct answerer {
+	const char *cluster_proc;
 	int node_proc, listener;
 	unsigned pid_bits;
+	struct proc_status own;
 	const struct seccomp_notif *req;
 	bool is_ours; /* false: the kernel shall answer */
 };
 
-static int open_control(uint64_t cpid, const char *file)
+static int open_file(const struct answerer *a, uint64_t cpid, const char *file, int flags)
 {
-	int fd = open(PROC_PATH("%u/%s", (unsigned)cpid, file), O_WRONLY | O_CLOEXEC);
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/%u/%s", a->cluster_proc, (unsigned)cpid, file);
+	return open(path, flags | O_CLOEXEC);
+}
+
+static int open_control(const struct answerer *a, uint64_t cpid, const char *file)
+{
+	int fd = open_file(a, cpid, file, O_WRONLY);
 
 	return fd >= 0 ? fd : errno == ENOENT ? -ESRCH : errno == EACCES ? -EPERM : -errno;
 }
 
-static long write_text(uint64_t cpid, const char *file, const char *text)
+static long write_text(const struct answerer *a, uint64_t cpid, const char *file, const char *text)
 {
-	_cleanup_close_ int fd = open_control(cpid, file);
+	_cleanup_close_ int fd = open_control(a, cpid, file);
 
 	if (fd < 0)
 		return fd;
 	return write(fd, text, strlen(text)) < 0 ? -errno : 0;
 }
 
-static long write_control(uint64_t cpid, const char *file, int value)
+static long write_control(const struct answerer *a, uint64_t cpid, const char *file, int value)
 {
 	char text[16];
 
 	snprintf(text, sizeof(text), "%d", value);
-	return write_text(cpid, file, text);
+	return write_text(a, cpid, file, text);
 }
 
 /* As the system call gives it: 20 less the nice value. */
-static long get_priority(uint64_t cpid)
+static long get_priority(const struct answerer *a, uint64_t cpid)
 {
+	_cleanup_close_ int fd = open_file(a, cpid, "stat", O_RDONLY);
+	char text[2048];
+	ssize_t n = fd < 0 ? -1 : read(fd, text, sizeof(text));
 	struct proc_stat st;
 
-	return proc_stat_read((pid_t)cpid, &st) ? -ESRCH : 20 - st.nice;
+	return n < 0 || proc_stat_parse(text_of(text, (size_t)n), &st) ? -ESRCH : 20 - st.nice;
 }
 
 /* The caller's memory, or -errno. */
@@ -149,7 +166,7 @@ static long get_affinity(const struct answerer *a, uint64_t cpid, size_t len, ui
 	struct affinity mask;
 	ssize_t n;
 
-	fd = memory < 0 ? -1 : open(PROC_PATH("%u/affinity", (unsigned)cpid), O_RDONLY | O_CLOEXEC);
+	fd = memory < 0 ? -1 : open_file(a, cpid, "affinity", O_RDONLY);
 	if (fd < 0)
 		return memory < 0 ? memory : errno == ENOENT ? -ESRCH : -errno;
 	n = read(fd, text, sizeof(text));
@@ -176,13 +193,13 @@ static long set_affinity(const struct answerer *a, uint64_t cpid, size_t len, ui
 	if (pread(memory, &mask, len, (off_t)from) != (ssize_t)len)
 		return -EFAULT;
 	affinity_format(&mask, text);
-	return write_text(cpid, "affinity", text);
+	return write_text(a, cpid, "affinity", text);
 }
 
 /* The caller gets the process's file of signals in place of a pidfd. */
 static long open_process(const struct answerer *a)
 {
-	_cleanup_close_ int fd = open_control(a->req->data.args[0], "signal");
+	_cleanup_close_ int fd = open_control(a, a->req->data.args[0], "signal");
 	struct seccomp_notif_addfd add = { .id = a->req->id, .srcfd = (uint32_t)fd, .newfd_flags = O_CLOEXEC };
 	int theirs;
 
@@ -212,7 +229,7 @@ static long signal_by_file(struct answerer *a)
 		a->is_ours = false; /* a pidfd of the kernel's */
 		return 0;
 	}
-	return write_control(cpid, "signal", (int)a->req->data.args[1]);
+	return write_control(a, cpid, "signal", (int)a->req->data.args[1]);
 }
 
 static long answer(struct answerer *a)
@@ -221,8 +238,8 @@ static long answer(struct answerer *a)
 
 	switch (a->req->data.nr) {
 	case SYS_kill:
-	case SYS_tkill: return write_control(args[0], "signal", (int)args[1]);
-	case SYS_tgkill: return write_control(args[0], "signal", (int)args[2]);
+	case SYS_tkill: return write_control(a, args[0], "signal", (int)args[1]);
+	case SYS_tgkill: return write_control(a, args[0], "signal", (int)args[2]);
 	case SYS_pidfd_open: return open_process(a);
 	case SYS_pidfd_send_signal: return signal_by_file(a);
 	case SYS_sched_getaffinity: return get_affinity(a, args[0], args[1], args[2]);
@@ -234,13 +251,13 @@ static long answer(struct answerer *a)
 	a->is_ours = args[0] == PRIO_PROCESS; /* else the number is a group's or a user's */
 	if (!a->is_ours)
 		return 0;
-	return a->req->data.nr == SYS_getpriority ? get_priority(args[1]) : write_control(args[1], "nice", (int)args[2]);
+	return a->req->data.nr == SYS_getpriority ? get_priority(a, args[1]) : write_control(a, args[1], "nice", (int)args[2]);
 }
 
 /* ---- the process beside them ---- */
 
-/* As files see us, we are the caller. False: he is gone. */
-static bool become_caller(const struct answerer *a)
+/* As files see us, we are the caller. False: he is gone, or in a sandbox, which the mount could not tell from us. */
+static bool become_caller(struct answerer *a)
 {
 	struct proc_status s;
 	uid_t uid;
@@ -250,6 +267,9 @@ static bool become_caller(const struct answerer *a)
 	    ioctl(a->listener, SECCOMP_IOCTL_NOTIF_ID_VALID, &a->req->id))
 		return false;
 	uid = s.uid[PROC_ID_EFFECTIVE];
+	a->is_ours = s.ns_depth == a->own.ns_depth && (!uid || !s.no_new_privs || a->own.no_new_privs);
+	if (!a->is_ours)
+		return false;
 	setfsuid(0);
 	setfsgid(s.gid[PROC_ID_EFFECTIVE]);
 	setfsuid(uid);
@@ -262,15 +282,15 @@ static void answer_one(struct answerer *a)
 	struct seccomp_notif_resp rep = { .id = a->req->id, .val = r > 0 ? r : 0, .error = r < 0 ? (int)r : 0 };
 
 	if (!a->is_ours)
-		rep.flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE;
+		rep = (struct seccomp_notif_resp){ .id = a->req->id, .flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE };
 	ioctl(a->listener, SECCOMP_IOCTL_NOTIF_SEND, &rep);
 }
 
 /* Each call has a process of its own: one may wait for its node, or for the end of a move, and the others not with it. */
-static void answer_all(int node_proc, int listener, unsigned pid_bits)
+static void answer_all(struct answerer a)
 {
 	struct seccomp_notif_sizes sizes = { 0 };
-	struct answerer a = { .node_proc = node_proc, .listener = listener, .pid_bits = pid_bits, .is_ours = true };
+	const int listener = a.listener;
 	struct seccomp_notif *req;
 
 	syscall(SYS_seccomp, SECCOMP_GET_NOTIF_SIZES, 0, &sizes);
@@ -293,54 +313,84 @@ static void answer_all(int node_proc, int listener, unsigned pid_bits)
 	}
 }
 
-/* A child of nobody's: a program that waits for all its children must not find one that it has not made. */
-static void be_beside(int node_proc, int sock, unsigned pid_bits)
+/* The mount of an earlier version has no such file, and its cluster had no choice. */
+static unsigned read_pid_bits(const char *cluster_proc)
 {
-	int listener;
+	_cleanup_close_ int dir = open(cluster_proc, O_PATH | O_CLOEXEC);
+	_cleanup_free_ char *text = NULL;
+	unsigned long bits = proc_load(dir, "cluster/pid_bits", &text) ? 0 : strtoul(text, NULL, 10);
+
+	return bits && bits < CPID_BITS_ALL ? (unsigned)bits : CPID_BITS_ALL;
+}
+
+/* Returns this process's pid as the mount sees it, which is another one in a job. 0: it does not vouch. */
+static uint32_t vouch(const struct answerer *a, int user_ns)
+{
+	char name[VOUCHER_NAME_SIZE], path[PATH_MAX], self[16] = "";
+	struct stat st;
+
+	snprintf(path, sizeof(path), "%s/self", a->cluster_proc);
+	if (!geteuid() || fstat(user_ns, &st) || readlink(path, self, sizeof(self) - 1) < 0)
+		return 0;
+	voucher_name(st.st_ino, name);
+	prctl(PR_SET_NAME, name);
+	return cpid_pid(a->pid_bits, (uint32_t)strtoul(self, NULL, 10));
+}
+
+/* A child of nobody's: a program that waits for all its children must not find one that it has not made. */
+static void be_beside(struct answerer a, int sock)
+{
+	int fds[2]; /* the listener, and the user namespace */
+	uint32_t pid;
 	char byte;
 
 	if (fork())
 		_exit(0);
 	setsid();
 	signal(SIGCHLD, SIG_IGN);
-	if (dup2(node_proc, 3) != 3 || dup2(sock, 4) != 4)
+	if (dup2(a.node_proc, 3) != 3 || dup2(sock, 4) != 4)
 		_exit(1);
+	a.node_proc = 3;
 	close_range(5, ~0u, 0);
 	for (int fd = 0; fd < 3; fd++) /* pipes of the caller's would never end */
 		close(fd);
-	unix_recv_fds(4, &byte, 1, 0, &listener, 1);
+	unix_recv_fds(4, &byte, 1, 0, fds, 2);
+	a.listener = fds[0];
+	if (a.listener < 0 || proc_status_read_at(a.node_proc, getpid(), &a.own))
+		_exit(0);
+	pid = vouch(&a, fds[1]);
+	unix_send_fds(4, &pid, sizeof(pid), NULL, 0);
 	close(4);
-	if (listener >= 0)
-		answer_all(3, listener, pid_bits);
+	answer_all(a);
 	_exit(0);
 }
 
-/* The mount of an earlier version has no such file, and its cluster had no choice. */
-static unsigned read_pid_bits(void)
+int calls_prepare(struct calls *c, const char *cluster_proc)
 {
-	_cleanup_close_ int fd = open("/proc/cluster/pid_bits", O_RDONLY | O_CLOEXEC);
-	char text[8] = "";
-	unsigned long bits = fd >= 0 && read(fd, text, sizeof(text) - 1) > 0 ? strtoul(text, NULL, 10) : 0;
-
-	return bits && bits < CPID_BITS_ALL ? (unsigned)bits : CPID_BITS_ALL;
-}
-
-int calls_reach_the_cluster(int node_proc)
-{
-	_cleanup_close_ int ours = -1, theirs = -1, listener = -1;
-	unsigned pid_bits = read_pid_bits();
+	_cleanup_close_ int theirs = -1;
 	int pair[2];
 	pid_t pid;
 
-	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
+	*c = (struct calls){ open("/proc", O_RDONLY | O_DIRECTORY | O_CLOEXEC), -1, read_pid_bits(cluster_proc) };
+	if (c->node_proc < 0 || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
 		return -errno;
-	ours = pair[0];
+	c->sock = pair[0];
 	theirs = pair[1];
 	pid = fork();
 	if (pid == 0)
-		be_beside(node_proc, theirs, pid_bits);
-	if (pid < 0 || waitpid(pid, NULL, 0) != pid)
-		return -errno;
-	listener = install_filter(pid_bits);
-	return listener < 0 ? listener : unix_send_fds(ours, "", 1, &listener, 1);
+		be_beside((struct answerer){ cluster_proc, c->node_proc, .pid_bits = c->pid_bits, .is_ours = true }, theirs);
+	return pid < 0 || waitpid(pid, NULL, 0) != pid ? -errno : 0;
+}
+
+int calls_reach_the_cluster(const struct calls *c)
+{
+	_cleanup_close_ int user_ns = openat(c->node_proc, "self/ns/user", O_RDONLY | O_CLOEXEC), map = -1;
+	_cleanup_close_ int listener = user_ns < 0 ? -errno : install_filter(c->pid_bits);
+	int r = listener < 0 ? listener : unix_send_fds(c->sock, "", 1, (int[]){ listener, user_ns }, 2);
+	uint32_t voucher = 0;
+
+	if (r < 0 || read(c->sock, &voucher, sizeof(voucher)) < 0 || !voucher)
+		return r;
+	map = openat(c->node_proc, "self/projid_map", O_WRONLY | O_CLOEXEC);
+	return map < 0 || dprintf(map, "0 %u 1", voucher) < 0 ? -errno : 0;
 }

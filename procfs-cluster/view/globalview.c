@@ -84,8 +84,9 @@ static void bind_if_there(const char *source, const char *name, const char *othe
 
 static void view_cluster(const char *mount_point)
 {
-	int node_proc = open("/proc", O_RDONLY | O_DIRECTORY | O_CLOEXEC), r;
 	char *source, *probe;
+	struct calls calls;
+	int r;
 
 	if (asprintf(&source, "%s/proc", mount_point) < 0 || asprintf(&probe, "%s/cluster/members", source) < 0)
 		err(EXIT_CANNOT, "cannot build the path of the cluster's /proc");
@@ -93,6 +94,7 @@ static void view_cluster(const char *mount_point)
 		return;
 	if (filesystem_of(source) != FUSE_MAGIC || access(probe, R_OK) < 0)
 		errx(EXIT_CANNOT, "no cluster at %s: mount it, or give its mount point with -m DIR or CFS_MOUNT", mount_point);
+	r = calls_prepare(&calls, source);
 	if (geteuid())
 		enter_user_namespace();
 	enter_mount_namespace();
@@ -102,10 +104,9 @@ static void view_cluster(const char *mount_point)
 		err(EXIT_CANNOT, "cannot bind %s to /proc", ESCAPED_PATH(source));
 	free(source);
 	free(probe);
-	r = calls_reach_the_cluster(node_proc);
+	r = r ?: calls_reach_the_cluster(&calls);
 	if (r)
-		warnx("kill(2) will not reach processes on other nodes, so use /proc/PID/signal: %s", strerror(-r));
-	close(node_proc);
+		warnx("kill(2) will not reach processes on other nodes, so write to /cluster/proc/PID/signal outside globalview: %s", strerror(-r));
 }
 
 static void view_node(void)

@@ -3,8 +3,10 @@
 
 #include <criterion/criterion.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "cluster/local/cpid.h"
 #include "tests/lib/procfs_world.h"
@@ -54,6 +56,8 @@ static void setup(void)
 		rpc_handle(w.nodes[id].rpc, MSG_proc_control, handle_control, (void *)id);
 	}
 	fs.host = &w.host;
+	fs.proc_fd = open("/proc", O_PATH | O_CLOEXEC);
+	fs.sandboxes = sandboxes_new(&w.host, fs.proc_fd);
 	cr_assert_eq(remote_new(&w.host, &fs.remote), 0);
 	cr_assert_eq(nodes_new(&w.host, fs.remote, &fs.nodes), 0);
 	cr_assert_eq(locator_new(&w.host, fs.remote, fs.nodes, &fs.locator), 0);
@@ -69,6 +73,8 @@ static void teardown(void)
 	locator_free(fs.locator);
 	nodes_free(fs.nodes);
 	failures_release(&fs.failures);
+	sandboxes_free(fs.sandboxes);
+	close(fs.proc_fd);
 	cr_assert_eq(world_release(&w), 0);
 }
 
@@ -153,7 +159,7 @@ static int write_to(enum tree_id id, const char *text)
 	struct outcome o = { 0 };
 	struct control *c;
 
-	control_write(&fs, &node, 1000, 4711, text, strlen(text), done, &o, &c);
+	control_write(&fs, &node, &(struct fuse_ctx){ 1000, 1000, getpid() }, text, strlen(text), done, &o, &c);
 	world_run(&w, &o.done, 60000);
 	cr_assert_eq(o.done, 1);
 	return o.status;
@@ -240,7 +246,7 @@ Test(control, a_writer_that_does_not_wait)
 	struct outcome o = { 0 };
 	struct control *c;
 
-	control_write(&fs, &node, 0, 4711, "node2", 5, done, &o, &c);
+	control_write(&fs, &node, &(struct fuse_ctx){ 0, 0, getpid() }, "node2", 5, done, &o, &c);
 	cr_assert_not_null(c);
 	control_abandon(c);
 	while (!asked)

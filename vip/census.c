@@ -32,6 +32,8 @@ struct tally {
 		uint32_t service;
 		struct inet_key socket;
 		uint32_t nr_sockets;
+		bool has_stranger;
+		uint32_t listener;
 	} rows[];
 };
 
@@ -54,13 +56,34 @@ static struct tally *tally_new(struct census *c)
 	return t;
 }
 
+static bool is_at(const struct tally_row *row, const struct inet_entry *entry)
+{
+	return row->socket.local.port == entry->key.local.port &&
+	       inet_key_covers(&entry->key, &row->socket);
+}
+
 static void count_socket(void *ctx, const struct inet_entry *entry)
 {
 	struct tally *t = ctx;
 
 	for (struct tally_row *row = t->rows; row < t->rows + t->nr; row++)
-		row->nr_sockets += row->socket.local.port == entry->key.local.port &&
-				   inet_key_covers(&entry->key, &row->socket);
+		row->nr_sockets += is_at(row, entry);
+}
+
+static void count_listener(void *ctx, const struct inet_entry *entry)
+{
+	struct tally *t = ctx;
+
+	for (struct tally_row *row = t->rows; row < t->rows + t->nr; row++) {
+		const struct config *c = t->census->servers[row - t->rows].server->node->config;
+
+		if (!is_at(row, entry) || row->has_stranger)
+			continue;
+		row->nr_sockets++;
+		row->listener = entry->uid;
+		row->has_stranger = !config_service_admits(c, config_service_by_id(c, row->service),
+							   entry->uid);
+	}
 }
 
 static bool has_protocol(const struct tally *t, uint8_t protocol)
@@ -76,15 +99,25 @@ static void find_listeners(struct census *c, int diag)
 	_cleanup_free_ struct tally *t = tally_new(c);
 
 	if (!t || (has_protocol(t, IPPROTO_TCP) &&
-		   inet_diag_each(diag, IPPROTO_TCP, INET_STATE(TCP_LISTEN), count_socket, t)))
+		   inet_diag_each(diag, IPPROTO_TCP, INET_STATE(TCP_LISTEN), count_listener, t)))
 		return;
 	/* The kernel calls a UDP socket that is not connected closed. */
 	if (has_protocol(t, IPPROTO_UDP) &&
-	    inet_diag_each(diag, IPPROTO_UDP, INET_STATE(TCP_CLOSE), count_socket, t))
+	    inet_diag_each(diag, IPPROTO_UDP, INET_STATE(TCP_CLOSE), count_listener, t))
 		return;
 	for (size_t i = 0; i < t->nr; i++) {
-		c->servers[i].server->listens = t->rows[i].nr_sockets != 0;
-		c->servers[i].server->was_looked_at = t->rows[i].socket.local.port != 0;
+		struct server *s = c->servers[i].server;
+		const struct tally_row *row = &t->rows[i];
+		const struct config_service *service = config_service_by_id(s->node->config,
+									    row->service);
+		/* A server goes on when the cluster's level is raised, until the service has its
+		 * user. */
+		const bool goes_on = s->listens && service->user.kind == SERVICE_USER_FIRST;
+
+		s->listens = row->nr_sockets && (!row->has_stranger || goes_on);
+		s->has_stranger = row->has_stranger;
+		s->listener = row->listener;
+		s->was_looked_at = row->socket.local.port != 0;
 	}
 }
 

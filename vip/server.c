@@ -3,14 +3,17 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "common/cleanup.h"
 #include "common/clock.h"
 #include "common/escape.h"
 #include "common/log.h"
 #include "vip/routing.h"
 
 enum { FAILURES_MAX = 2 }; /* so many checks in a row must fail before a server is taken out */
+enum { CLAIM_MS = 1000 };
 
 void server_init(struct server *s, struct vip_node *node)
 {
@@ -29,6 +32,59 @@ static void forget_checks(struct server *s)
 void server_release(struct server *s)
 {
 	forget_checks(s);
+}
+
+/* ---- the service's user ---- */
+
+static void on_claimed(void *ctx, int status, const void *rep)
+{
+	(void)ctx;
+	(void)status;
+	(void)rep;
+}
+
+static void send_claim(void *ctx, int status, struct rpc_conn *conn)
+{
+	_cleanup_free_ struct wire_writer *command = ctx;
+
+	if (!status && !command->err)
+		rpc_call(conn, MSG_fs_order, &(struct msg_fs_order_req){ wire_blob_of(command) },
+			 CLAIM_MS, on_claimed, NULL);
+	wire_writer_release(command);
+}
+
+/* Proposes the first listener's user, again and again until the configuration has one. */
+static void claim(struct server *s, const struct config_service *service)
+{
+	const struct vip_node *node = s->node;
+	struct wire_writer *command = node->now_ms < s->claim_ms ? NULL :
+								   calloc(1, sizeof(*command));
+
+	if (!command)
+		return;
+	s->claim_ms = node->now_ms + CLAIM_MS;
+	config_cmd_encode(command, CMD_service_set_user,
+			  &(struct cmd_service_set_user){ service->name, SERVICE_USER_ONE,
+							  s->listener, 1 });
+	peers_get(node->peers, config_node_by_id(node->config, node->id), send_claim, command);
+}
+
+/* False: the listener waits to become the service's user. */
+static bool check_user(struct server *s, const struct config_service *service)
+{
+	const struct config *c = s->node->config;
+
+	if (c->level < CONFIG_SERVICE_USER_LEVEL || (!s->listens && !s->has_stranger))
+		return true;
+	if (service->user.kind == SERVICE_USER_FIRST)
+		claim(s, service);
+	else if (!config_service_admits(c, service, s->listener))
+		format_line(
+			s->problem, sizeof(s->problem),
+			"user %u listens on its port, but it is the service of user %u: end that "
+			"program, or use cfs service set --user",
+			s->listener, service->user.uid);
+	return s->listens || s->problem[0];
 }
 
 /* ---- the health check ---- */
@@ -168,7 +224,8 @@ static enum server_state judge(struct server *s, const struct config_service *se
 		return SERVER_ONLY_DIRECTS;
 	if (!prepare_forwarding(s, service, a))
 		return SERVER_UNABLE;
-	return s->was_looked_at ? check_health(s, service) : SERVER_STARTING;
+	return s->was_looked_at && check_user(s, service) ? check_health(s, service) :
+							    SERVER_STARTING;
 }
 
 void server_step(struct server *s, const struct config_service *service, const struct address *a)

@@ -13,8 +13,11 @@ struct server {
 	enum server_state state;
 	char problem[SERVICE_PROBLEM_MAX];
 	struct inet_key socket; /* where its connections arrive; port 0: nowhere */
-	bool was_looked_at, listens; /* census.h sets these three */
+	bool was_looked_at, listens; /* census.h sets these five */
 	uint32_t connections;
+	bool has_stranger; /* A user listens whom the service does not admit, or not yet. */
+	uint32_t listener; /* that user, or else the user of any listener */
+	uint64_t claim_ms; /* when it may propose that user for the service again */
 
 	uint32_t revision; /* of the service */
 	struct command *check;

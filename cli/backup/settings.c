@@ -160,6 +160,7 @@ static bool restore_service(const struct cli_node *n, const struct config *old,
 	const struct config_vip *vip = config_vip_by_id(old, s->vip);
 	struct service_spec spec = { *s, *vip };
 	REPLY_SCOPE(bytes);
+	int r;
 
 	if (config_service_by_name(n->config, s->name))
 		return true;
@@ -183,10 +184,13 @@ static bool restore_service(const struct cli_node *n, const struct config *old,
 			    "add them later with cfs service set\n",
 			    s->name);
 	service_spec_put(&bytes, &spec);
-	return check(bytes.err ?:
-				 cli_order(n, CMD_service_set,
-					   &(struct cmd_service_set){ wire_blob_of(&bytes) }),
-		     "the service", s->name);
+	r = bytes.err ?:
+			cli_order(n, CMD_service_set,
+				  &(struct cmd_service_set){ wire_blob_of(&bytes) });
+	if (r >= 0 && s->user.kind)
+		r = cli_order(n, CMD_service_set_user,
+			      &(struct cmd_service_set_user){ s->name, s->user.kind, s->user.uid });
+	return check(r, "the service", s->name);
 }
 
 /* ---- notifications and balancing ---- */

@@ -94,6 +94,9 @@ static bool check(const struct config *c, const struct service_reports *reports,
 
 	if (fault)
 		return REFUSE(request, "%s", fault);
+	if (spec->service.user.kind && c->level < CONFIG_SERVICE_USER_LEVEL)
+		return REFUSE(request, "--user needs cluster level %u: run cfs upgrade",
+			      CONFIG_SERVICE_USER_LEVEL);
 	if (!spec->service.revision && config_service_by_name(c, spec->service.name))
 		return REFUSE(request,
 			      "a service %s exists already: change it with cfs service set",
@@ -142,6 +145,25 @@ static int order(const struct cli_node *n, const struct change_request *requests
 		    cli_order(n, CMD_service_set,
 			      &(struct cmd_service_set){ { w.buf, (uint32_t)w.len } });
 	wire_writer_release(&w);
+	return r;
+}
+
+/* A user that the command has not changed may have come from the first listener meanwhile. */
+static int order_users(const struct cli_node *n, const struct config *before,
+		       const struct change_request *requests, size_t nr)
+{
+	int r = 0;
+
+	for (size_t i = 0; r >= 0 && i < nr; i++) {
+		const struct config_service *s = &requests[i].spec.service;
+		const struct config_service *old = config_service_by_id(before, s->id);
+		const struct service_user was = old ? old->user : (struct service_user){ 0 };
+
+		if (s->user.kind != was.kind || s->user.uid != was.uid)
+			r = cli_order(n, CMD_service_set_user,
+				      &(struct cmd_service_set_user){ s->name, s->user.kind,
+								      s->user.uid });
+	}
 	return r;
 }
 
@@ -353,6 +375,8 @@ int services_change(struct cli_node *n, struct service_reports *reports,
 	if (!services_try(n, requests, nr))
 		return 1;
 	r = order(n, requests, nr);
+	if (r >= 0)
+		r = order_users(n, before, requests, nr);
 	if (r < 0) {
 		explain(n, r);
 		return 1;

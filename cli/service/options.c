@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/service/options.h"
 
+#include <limits.h>
 #include <netinet/in.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -19,6 +21,8 @@ const struct cli_option service_options[] = {
 	{ "udp", OPTION_UDP, NULL, 0, "The same as --protocol udp", 1 },
 	{ "nodes", OPTION_NODES, "NODE,...|all", 0, "The nodes that may serve it (default all)",
 	  1 },
+	{ "user", OPTION_USER, "USER|first|all", 0,
+	  "Whose programs may serve it, besides root's (default first)", 1 },
 	{ NULL, 0, NULL, 0, "For all services of its address:", 2 },
 	{ "directors", OPTION_DIRECTORS, "NODE,...|all", 0, "The nodes that may direct it", 2 },
 	{ "interface", OPTION_INTERFACE, "NAME|auto", 0, "The interface that its clients reach",
@@ -128,6 +132,25 @@ static bool take_choice(const struct value *v, struct text word, const char *con
 		snprintf(remedy + len, sizeof(remedy) - len, "%s %s", i ? "," : "", choices[i]);
 	}
 	return complain(v, remedy);
+}
+
+static bool take_user(const struct value *v, struct service_user *ret_user)
+{
+	char name[LOGIN_NAME_MAX];
+	const struct passwd *user;
+	uint64_t uid = 0;
+
+	*ret_user = (struct service_user){ input_is(v->text, "all") ? SERVICE_USER_ALL :
+								      SERVICE_USER_FIRST };
+	if (input_is(v->text, "first") || input_is(v->text, "all"))
+		return true;
+	snprintf(name, sizeof(name), "%.*s", (int)text_len(input_trim(v->text)),
+		 input_trim(v->text).p);
+	user = getpwnam(name);
+	if (!user && input_number(v->text, 0, UINT32_MAX - 1, &uid))
+		return complain(v, "give the name or the number of a user, first, or all");
+	*ret_user = (struct service_user){ SERVICE_USER_ONE, user ? user->pw_uid : (uint32_t)uid };
+	return true;
 }
 
 static bool take_flag(const struct value *v, bool *ret_flag)
@@ -307,6 +330,8 @@ bool setting_apply(const struct setting *setting, const struct config *c, struct
 		return take_protocol(&v, &s->protocol);
 	case OPTION_NODES:
 		return take_nodes(&v, c, &s->nodes);
+	case OPTION_USER:
+		return take_user(&v, &s->user);
 	case OPTION_DIRECTORS:
 		return take_nodes(&v, c, &vip->directors);
 	case OPTION_INTERFACE:

@@ -83,6 +83,8 @@ static json_t *settings_json(const struct config *c, const struct config_service
 		if (s->sched_flags & 1u << bit)
 			json_array_append_new(flags, json_string(sched_flag_names[bit]));
 	json_object_set_new(all, "nodes", nodes_json(c, &s->nodes));
+	json_object_set_new(all, "user",
+			    json_string(service_user_text(s, (char[SERVICE_USER_TEXT_MAX]){ 0 })));
 	json_object_set_new(all, "directors", nodes_json(c, &vip->directors));
 	json_object_set_new(all, "interface",
 			    json_pack("s?", vip->interface[0] ? vip->interface : NULL));

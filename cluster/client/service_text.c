@@ -61,6 +61,14 @@ static void print_balancing(FILE *out, const struct config *c, const struct conf
 	fprintf(out, OPTION "%u\n", "check-timeout", s->check_timeout_s);
 }
 
+const char *service_user_text(const struct config_service *s, char buf[SERVICE_USER_TEXT_MAX])
+{
+	if (s->user.kind != SERVICE_USER_ONE)
+		return s->user.kind == SERVICE_USER_ALL ? "all" : "first";
+	snprintf(buf, SERVICE_USER_TEXT_MAX, "%u", s->user.uid);
+	return buf;
+}
+
 void service_print_settings(FILE *out, const struct config *c, const struct config_service *s)
 {
 	const struct config_vip *vip = config_vip_by_id(c, s->vip);
@@ -69,6 +77,8 @@ void service_print_settings(FILE *out, const struct config *c, const struct conf
 	fprintf(out, OPTION "%u\n", "port", s->port);
 	fprintf(out, OPTION "%s\n", "protocol", service_protocol_name(s));
 	print_nodes(out, "nodes", c, &s->nodes, NULL);
+	fprintf(out, OPTION "%s\n", "user",
+		service_user_text(s, (char[SERVICE_USER_TEXT_MAX]){ 0 }));
 	print_nodes(out, "directors", c, &vip->directors, NULL);
 	fprintf(out, OPTION "%s\n", "interface", vip->interface[0] ? vip->interface : "auto");
 	fprintf(out, OPTION "%s\n", "engine", vip_engine_names[vip->engine]);

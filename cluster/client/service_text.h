@@ -17,4 +17,8 @@ const char *service_protocol_name(const struct config_service *s);
 /* Writes a line "OPTION VALUE" for each option of cfs service add, except --check. */
 void service_print_settings(FILE *out, const struct config *c, const struct config_service *s);
 
+enum { SERVICE_USER_TEXT_MAX = 12 };
+/* As the option --user takes it. */
+const char *service_user_text(const struct config_service *s, char buf[SERVICE_USER_TEXT_MAX]);
+
 #endif

@@ -452,6 +452,7 @@ static void put_optional_parts(struct wire_writer *w, const struct config *c)
 		{ config_keys_are_used(c), config_keys_put },
 		{ c->last_tier_id != 0, config_tiers_put },
 		{ config_notify_is_used(c), config_notify_put },
+		{ config_service_users_are_used(c), config_service_users_put },
 	};
 	size_t nr = ARRAY_LEN(parts);
 
@@ -468,7 +469,7 @@ static void put_optional_parts(struct wire_writer *w, const struct config *c)
  * 9: so do the declared jobs, and a node's other addresses and rack follow its flags.
  * The bytes of ack_copies and auto_balance have more flags, for spreading. 10: the former also has flags for
  * the departed replicas and the settings of storage, which follow it. A node's classes follow its rack,
- * and the documents of cfs notify follow the tiers.
+ * and the documents of cfs notify follow the tiers. 11: the users of the services follow those.
  */
 int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 {
@@ -807,7 +808,7 @@ int config_decode(const void *buf, size_t len, const struct config **slot)
 	if (e == 0 && format >= CONFIG_ADDRESS_LEVEL)
 		e = config_addresses_get(&r, c) ?: config_services_get(&r, c) ?: config_balance_get(&r, c) ?: config_rebuild_get(&r, c) ?:
 		    config_pairs_get(&r, c) ?: config_jobs_get(&r, c) ?: config_keys_get(&r, c);
-	e = e ?: config_tiers_get(&r, c) ?: config_notify_get(&r, c);
+	e = e ?: config_tiers_get(&r, c) ?: config_notify_get(&r, c) ?: config_service_users_get(&r, c);
 	if (e < 0 || r.p != r.end)
 		return e < 0 ? e : -EBADMSG;
 	config_set(slot, c);

@@ -280,6 +280,7 @@ static int set_service(struct config *c, const struct service_spec *spec)
 	const struct config_vip *known = config_vip_between(c, &spec->vip.ip, &spec->vip.ip);
 	int r = old ? check_change(c, old, spec) : check_new(c, spec);
 	struct config_vip settings = spec->vip, *vip;
+	const struct service_user user = old ? old->user : (struct service_user){ 0 };
 	struct config_service *s;
 	uint32_t id;
 
@@ -296,6 +297,7 @@ static int set_service(struct config *c, const struct service_spec *spec)
 	*vip = settings;
 	*s = spec->service;
 	s->id = id;
+	s->user = user;
 	s->vip = vip->id;
 	s->revision++;
 	return 0;
@@ -343,6 +345,31 @@ int apply_service_remove(struct config *c, const struct cmd_service_remove *cmd)
 			return 0;
 	BY_ID_REMOVE(c->vips, c->nr_vips, vip);
 	return 0;
+}
+
+static bool is_valid_user(struct service_user u)
+{
+	return u.kind == SERVICE_USER_ONE || (u.kind <= SERVICE_USER_ALL && !u.uid);
+}
+
+int apply_service_set_user(struct config *c, const struct cmd_service_set_user *cmd)
+{
+	struct config_service *s = (struct config_service *)config_service_by_name(c, cmd->service);
+	const struct service_user user = { cmd->kind, cmd->uid };
+
+	if (c->level < CONFIG_SERVICE_USER_LEVEL)
+		return -EOPNOTSUPP;
+	if (!is_valid_user(user))
+		return -EINVAL;
+	if (s && (!cmd->is_first || s->user.kind == SERVICE_USER_FIRST))
+		s->user = user;
+	return s ? 0 : -ENOENT;
+}
+
+bool config_service_admits(const struct config *c, const struct config_service *s, uint32_t uid)
+{
+	return c->level < CONFIG_SERVICE_USER_LEVEL || s->user.kind == SERVICE_USER_ALL || !uid ||
+	       uid == s->user.uid;
 }
 
 int apply_vip_direct(struct config *c, const struct cmd_vip_direct *cmd)
@@ -431,6 +458,31 @@ int config_services_get(struct wire_reader *r, struct config *c)
 	for (uint32_t i = 0; i < nr && !e; i++)
 		e = get_service(r, c);
 	return e;
+}
+
+bool config_service_users_are_used(const struct config *c)
+{
+	return c->level >= CONFIG_SERVICE_USER_LEVEL && c->nr_services;
+}
+
+/* In the order of the services. */
+void config_service_users_put(struct wire_writer *w, const struct config *c)
+{
+	for (size_t i = 0; i < c->nr_services; i++) {
+		wire_put_u8(w, &c->services[i].user.kind);
+		wire_put_u32(w, &c->services[i].user.uid);
+	}
+}
+
+int config_service_users_get(struct wire_reader *r, struct config *c)
+{
+	for (size_t i = 0; config_service_users_are_used(c) && i < c->nr_services; i++) {
+		struct service_user *u = &c->services[i].user;
+
+		if (wire_get_u8(r, &u->kind) || wire_get_u32(r, &u->uid) || !is_valid_user(*u))
+			return -EBADMSG;
+	}
+	return 0;
 }
 
 uint16_t service_scheduler_bit(const char *name)

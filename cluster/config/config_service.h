@@ -7,6 +7,7 @@
 #include "common/ip.h"
 
 #define CONFIG_SERVICE_LEVEL 8
+#define CONFIG_SERVICE_USER_LEVEL 11
 #define CONFIG_VIPS_MAX 64
 #define CONFIG_SERVICES_MAX 256
 #define SERVICE_WEIGHT_MAX 1000
@@ -14,10 +15,17 @@
 #define SERVICE_THRESHOLD_MAX 65535
 #define VIP_FIRST_EPOCH 1
 
-/* The values of these three are wire and disk format. */
+/* The values of these four are wire and disk format. */
 enum vip_engine { ENGINE_AUTO, ENGINE_IPVS, ENGINE_NFTABLES };
 enum service_forwarding { FORWARD_DIRECT, FORWARD_NAT, FORWARD_TUNNEL };
 enum { SCHED_FALLBACK = 1, SCHED_PORT = 2, SCHED_FLAG_3 = 4 }; /* flag-1 to flag-3 of ipvsadm */
+enum service_user_kind { SERVICE_USER_FIRST, SERVICE_USER_ONE, SERVICE_USER_ALL };
+
+/* Whose sockets serve, besides root's. The first listener makes SERVICE_USER_FIRST its own user. */
+struct service_user {
+	uint8_t kind;
+	uint32_t uid; /* 0 unless it is SERVICE_USER_ONE */
+};
 
 /* A cluster address. It exists as long as a service uses it. */
 struct config_vip {
@@ -50,9 +58,11 @@ struct config_service {
 	bool by_load;
 	char check[512]; /* a shell command; "": none */
 	uint32_t check_interval_s, check_timeout_s;
+	struct service_user user;
 };
 
-/* What the command service_set carries for each service. It ignores ids, director and epoch. */
+/* What the command service_set carries for each service. It ignores ids, user, director and epoch.
+ */
 struct service_spec {
 	struct config_service service;
 	struct config_vip vip;
@@ -88,6 +98,8 @@ bool config_vip_has_member(const struct config *c, const struct config_vip *vip,
 bool config_vip_may_direct(const struct config *c, const struct config_vip *vip, uint32_t node);
 uint32_t config_service_weight(const struct config_service *s, uint32_t node);
 uint16_t config_service_server_port(const struct config_service *s);
+/* May a socket of UID get the clients of S? */
+bool config_service_admits(const struct config *c, const struct config_service *s, uint32_t uid);
 
 /* A new service with the default settings. */
 struct service_spec service_spec_default(void);
@@ -104,5 +116,8 @@ int service_spec_get(struct wire_reader *r, struct service_spec *spec);
 int config_services_copy(struct config *to, const struct config *from);
 void config_services_put(struct wire_writer *w, const struct config *c);
 int config_services_get(struct wire_reader *r, struct config *c);
+bool config_service_users_are_used(const struct config *c);
+void config_service_users_put(struct wire_writer *w, const struct config *c);
+int config_service_users_get(struct wire_reader *r, struct config *c);
 
 #endif

@@ -304,6 +304,7 @@ static bool is_an_order(const struct wire_blob *b)
 	case CMD_range_remove:
 	case CMD_range_set:
 	case CMD_service_remove:
+	case CMD_service_set_user:
 	case CMD_tier_add:
 	case CMD_tier_advance:
 	case CMD_tier_empty:

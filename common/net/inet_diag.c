@@ -48,6 +48,7 @@ static int read_entry(const struct nlmsghdr *h, void *ctx)
 		.state = m->idiag_state,
 		.family = m->idiag_family,
 		.inode = m->idiag_inode,
+		.uid = m->idiag_uid,
 		.queued = m->idiag_rqueue,
 	};
 

@@ -20,6 +20,7 @@ struct inet_entry {
 	uint8_t state; /* TCP_* */
 	uint8_t family; /* of the socket: an IPv6 socket can have IPv4 addresses */
 	uint32_t inode; /* 0: no process has it open */
+	uint32_t uid; /* of its owner */
 	uint32_t queued; /* unread bytes; of a listener: the connections that wait for accept(2) */
 	bool has_md5_keys; /* only from inet_diag_each_detailed() */
 	uint32_t id[12]; /* the kernel's name for it */

@@ -176,3 +176,35 @@ Test(config_service, survives_encoding_with_and_without_ranges)
 	cr_assert_eq(apply_spec(c, spec), 0);
 	must_come_back();
 }
+
+static int set_user(uint8_t kind, uint32_t uid, bool is_first)
+{
+	return apply_command(c, CMD_service_set_user,
+			     &(struct cmd_service_set_user){ "web", kind, uid, is_first });
+}
+
+static bool admits(uint32_t uid)
+{
+	return config_service_admits(c, config_service_by_name(c, "web"), uid);
+}
+
+Test(config_service, the_first_user_stays_through_changes_and_encoding)
+{
+	const struct config *decoded = NULL;
+	void *buf;
+	size_t len;
+
+	cr_assert_eq(apply_spec(c, spec_at("web", "10.0.0.100", 80)), 0);
+	cr_assert(set_user(SERVICE_USER_ONE, 1500, true) == -EOPNOTSUPP && admits(1501));
+	c->level = CONFIG_SERVICE_USER_LEVEL;
+	cr_assert(!set_user(SERVICE_USER_ONE, 1500, true) &&
+		  !set_user(SERVICE_USER_ONE, 1501, true));
+	cr_assert_eq(apply_spec(c, stored("web")), 0);
+	cr_assert(admits(0) && admits(1500) && !admits(1501));
+	cr_assert(!config_encode(c, &buf, &len) && !config_decode(buf, len, &decoded));
+	cr_assert_eq(config_service_by_name(decoded, "web")->user.uid, 1500);
+	config_unref(decoded);
+	free(buf);
+	cr_assert_eq(set_user(SERVICE_USER_ALL, 1, false), -EINVAL);
+	cr_assert(!set_user(SERVICE_USER_ALL, 0, false) && admits(1501));
+}

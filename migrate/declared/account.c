@@ -2,8 +2,11 @@
 #include "migrate/declared/account.h"
 
 #include <grp.h>
+#include <limits.h>
 #include <pwd.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/worker.h"
 
@@ -13,6 +16,7 @@ enum { ENTRY_MAX = 4096, GROUPS_MAX = 4096 };
 struct lookup {
 	struct worker *worker;
 	uint32_t owner, uid;
+	char name[LOGIN_NAME_MAX]; /* when the job was declared; empty: its user had no account */
 	struct account account;
 	account_found done;
 	void *ctx;
@@ -27,7 +31,7 @@ static bool has(const gid_t *groups, int nr, gid_t gid)
 }
 
 /* [worker] */
-static void drop_revoked_groups(struct lookup *l)
+static void ask_name_service(struct lookup *l)
 {
 	const struct wire_u32s stored = l->account.groups;
 	struct passwd entry, *user = NULL;
@@ -35,7 +39,11 @@ static void drop_revoked_groups(struct lookup *l)
 	gid_t groups[GROUPS_MAX];
 	int nr = GROUPS_MAX;
 
-	if (getpwuid_r(l->uid, &entry, strings, sizeof(strings), &user) || !user)
+	if (getpwuid_r(l->uid, &entry, strings, sizeof(strings), &user))
+		return;
+	/* Its number may be a new user's by now. */
+	l->account.is_gone = *l->name && (!user || strcmp(user->pw_name, l->name) != 0);
+	if (!user)
 		return;
 	if (getgrouplist(user->pw_name, user->pw_gid, groups, &nr) < 0)
 		nr = GROUPS_MAX;
@@ -61,9 +69,22 @@ static void look_up(void *arg)
 {
 	struct lookup *l = arg;
 
-	drop_revoked_groups(l);
+	ask_name_service(l);
 	if (worker_back(l->worker, looked_up, l))
 		abort();
+}
+
+static void take_name(struct lookup *l, struct wire_blob variables)
+{
+	static const char key[] = "\0USER=";
+	const char *at = variables.len ? memmem(variables.p, variables.len, key, sizeof(key) - 1) :
+					 NULL;
+
+	if (!at)
+		return;
+	at += sizeof(key) - 1;
+	snprintf(l->name, sizeof(l->name), "%.*s",
+		 (int)((const char *)variables.p + variables.len - at), at);
 }
 
 void account_find(struct worker *worker, const struct config_job *job, account_found done,
@@ -73,9 +94,9 @@ void account_find(struct worker *worker, const struct config_job *job, account_f
 
 	if (!l)
 		abort();
-	*l = (struct lookup){
-		worker, job->owner, job->def->uid, account_as_stored(job), done, ctx
-	};
+	*l = (struct lookup){ worker, job->owner, job->def->uid, "", account_as_stored(job),
+			      done,   ctx };
+	take_name(l, job->def->account);
 	if (worker_do(worker, look_up, l))
 		abort();
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The groups of a run. A definition outlasts a login, so it must not preserve a revoked group. */
+/* The account of a run. A definition outlasts a login, so it must not preserve a revoked group or a
+ * deleted user. */
 #ifndef CFS_MIGRATE_DECLARED_ACCOUNT_H
 #define CFS_MIGRATE_DECLARED_ACCOUNT_H
 
@@ -8,6 +9,7 @@
 struct account {
 	uint32_t gid;
 	struct wire_u32s groups;
+	bool is_gone; /* The job was declared for an account that this node does not have. */
 };
 
 struct worker;
@@ -27,7 +29,8 @@ static inline struct account account_as_stored(const struct config_job *job)
 
 /*
  * Finds the stored groups that the user still has on this node; all, if the node does not know the
- * user. WORKER asks the name service, which may hang. DONE is called once, later, on the loop.
+ * user or the name service fails. WORKER asks the name service, which may hang. DONE is called
+ * once, later, on the loop.
  */
 void account_find(struct worker *worker, const struct config_job *job, account_found done,
 		  void *ctx);

@@ -2,6 +2,7 @@
 #include "migrate/deputy/deputy_jobs.h"
 
 #include <errno.h>
+#include <pwd.h>
 #include <sys/mman.h>
 #include <sys/random.h>
 
@@ -53,7 +54,8 @@ static int put_confined(struct wire_writer *w, struct wire_job_change change,
 		return -EPERM;
 	if (!change.definition.len)
 		return wire_put_job_change(w, &change);
-	if (wire_get_job_definition(&rd, &def))
+	/* Without its account, a job would outlast that. */
+	if (wire_get_job_definition(&rd, &def) || (!def.account.len && getpwuid(caller->cred.uid)))
 		return -EINVAL;
 	def.uid = caller->cred.uid;
 	def.gid = caller->cred.gid;

@@ -97,7 +97,8 @@ static void launch(struct keeper *k);
 
 static void arm(struct keeper *k)
 {
-	const uint64_t times[] = { k->check_at_ms, k->signal_at_ms, k->kill_at_ms };
+	const uint64_t times[] = { k->check_at_ms, k->signal_at_ms, k->kill_at_ms,
+				   k->account_at_ms };
 	uint64_t next_ms = UINT64_MAX;
 
 	for (size_t i = 0; i < ARRAY_LEN(times); i++)
@@ -255,7 +256,13 @@ void keeper_guest_gone(struct keeper *k)
 	settle(k);
 }
 
-/* ---- the user's groups ---- */
+/* ---- the user's account ---- */
+
+enum { ACCOUNT_CHECK_MS = 30000 };
+
+#define ACCOUNT_IS_GONE \
+	"this node lacks the account of user %u, or it has another name: remove the job, or " \
+	"create the account"
 
 static void got_account(void *ctx, const struct account *account)
 {
@@ -264,30 +271,50 @@ static void got_account(void *ctx, const struct account *account)
 	k->account = *account;
 	k->account_revision = k->lookup_revision;
 	k->lookup_revision = 0;
+	k->has_seen_account |= !account->is_gone;
 	if (k->awaits_account)
 		launch(k);
+	else if (account->is_gone && k->has_seen_account && k->guest && !k->guest->went_to &&
+		 keeper_job(k))
+		keeper_stop(k, COPY_FAILED, ACCOUNT_IS_GONE, keeper_job(k)->def->uid);
 	keeper_wake_agent(k->all);
 	keeper_unref(k);
+}
+
+static void look_up_account(struct keeper *k, const struct config_job *job)
+{
+	struct declared *all = k->all;
+
+	if (k->lookup_revision)
+		return;
+	if (!all->resolver && worker_new(all->svc->loop, &all->resolver))
+		abort();
+	k->lookup_revision = job->revision;
+	k->refs++;
+	account_find(all->resolver, job, got_account, k);
+}
+
+static void check_account(struct keeper *k)
+{
+	const struct config_job *job = keeper_job(k);
+
+	k->account_at_ms = 0;
+	if (!job || !account_needs_lookup(job) || !job->def->account.len || k->stay.end.state)
+		return;
+	look_up_account(k, job);
+	k->account_at_ms = now_of(k) + ACCOUNT_CHECK_MS;
 }
 
 /* Is k->account that of the present definition? If not, it is looked up. */
 static bool load_account(struct keeper *k, const struct config_job *job)
 {
-	struct declared *all = k->all;
-
 	if (!account_needs_lookup(job)) {
 		k->account = account_as_stored(job);
 		k->account_revision = job->revision;
 	}
 	if (k->account_revision == job->revision)
 		return true;
-	if (k->lookup_revision)
-		return false;
-	if (!all->resolver && worker_new(all->svc->loop, &all->resolver))
-		abort();
-	k->lookup_revision = job->revision;
-	k->refs++;
-	account_find(all->resolver, job, got_account, k);
+	look_up_account(k, job);
 	return false;
 }
 
@@ -413,6 +440,8 @@ static void tick(uv_timer_t *timer)
 		send_stop_signal(k);
 	if (k->check_at_ms && now_ms >= k->check_at_ms)
 		(k->has_started ? check : await_command)(k);
+	if (k->account_at_ms && now_ms >= k->account_at_ms)
+		check_account(k);
 	arm(k);
 }
 
@@ -479,6 +508,8 @@ static void refresh_running(struct keeper *k, const struct config_job *job)
 			job_ips_format(&address->ips, k->stay.addresses);
 		if (k->is_admitted && g->job.moves)
 			output_note(k->output, "it has moved here");
+		check_account(k);
+		arm(k);
 	}
 	if (!load_unit(k, job, &(struct unit_error){ 0 }))
 		return;
@@ -611,6 +642,10 @@ static void spawn(struct keeper *k, const struct config_job *job)
 	char problem[REASON_MAX] = "";
 	int r = build_command(k, "");
 
+	if (!r && k->account.is_gone) {
+		snprintf(problem, sizeof(problem), ACCOUNT_IS_GONE, job->def->uid);
+		r = -ENOENT;
+	}
 	if (!r && unit_is_container(&k->unit))
 		r = stores_prepare(&k->all->stores, job, k->stay.id.index, problem);
 	if (r) {

@@ -43,6 +43,7 @@ struct keeper {
 	bool is_daemon; /* its first process has exited with 0, and has left others */
 	struct unit unit;
 	struct account account;
+	bool has_seen_account; /* on this node */
 	uint64_t unit_revision, account_revision, pair_revision; /* of the job, when last applied */
 	uint64_t lookup_revision; /* for which the account is being looked up; 0: it is not */
 	struct output *output; /* NULL: none yet */
@@ -55,7 +56,7 @@ struct keeper {
 
 	/* Times are uv_now(); 0: not due. */
 	uv_timer_t timer;
-	uint64_t running_ms, exit_ms, check_at_ms, signal_at_ms, stop_ms, kill_at_ms;
+	uint64_t running_ms, exit_ms, check_at_ms, signal_at_ms, stop_ms, kill_at_ms, account_at_ms;
 	bool is_checking;
 	unsigned nr_failed_checks;
 

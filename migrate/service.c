@@ -3,6 +3,7 @@
 #include "common/proc.h"
 #include "migrate/guest/away_check.h"
 #include "migrate/files/daemon/guest_home.h"
+#include "migrate/process/pins.h"
 #include "migrate/service.h"
 
 #include <errno.h>
@@ -525,6 +526,7 @@ static int make_dirs(struct service *svc)
 {
 	int r;
 
+	pins_init(svc->conf.run_dir);
 	snprintf(svc->images_dir, sizeof(svc->images_dir), "%s/images", svc->conf.run_dir);
 	snprintf(svc->jobs_dir, sizeof(svc->jobs_dir), "%s/jobs", svc->conf.run_dir);
 	if ((mkdir(svc->conf.run_dir, 0755) && errno != EEXIST) || (mkdir(svc->jobs_dir, 0700) && errno != EEXIST))

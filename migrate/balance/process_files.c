@@ -6,6 +6,7 @@
 #include <utlist.h>
 
 #include "cluster/local/process.h"
+#include "common/proc.h"
 #include "migrate/balance/balancer.h"
 #include "migrate/balance/file_reply.h"
 #include "migrate/balance/files.h"
@@ -13,6 +14,8 @@
 #include "migrate/balance/mobility_transfer.h"
 #include "migrate/move/source_state.h"
 #include "migrate/process/mobility.h"
+#include "migrate/process/pins.h"
+#include "migrate/process/rights.h"
 
 /* ---- reading ---- */
 
@@ -31,6 +34,14 @@ static int put_mignodes(struct service *svc, uint64_t id, struct wire_writer *ou
 	return text_printf(out, "%s\n", !list.nr ? "all" : out->len ? "" : "none");
 }
 
+static bool has_roots_pin(pid_t pid)
+{
+	struct proc_stat st;
+
+	return !proc_stat_read(pid, &st) &&
+	       pins_have(&(struct tree_proc){ .pid = pid, .start = st.start_ticks });
+}
+
 static int read_file(struct service *svc, const char *name, pid_t pid, const struct guest *g,
 		     struct wire_writer *out)
 {
@@ -39,7 +50,7 @@ static int read_file(struct service *svc, const char *name, pid_t pid, const str
 	if (!strcmp(name, "balance"))
 		return text_printf(out, "%d\n", m.balance == MOBILITY_BALANCED);
 	if (!strcmp(name, "lock"))
-		return text_printf(out, "%d\n", m.is_locked);
+		return text_printf(out, "%d\n", m.is_locked || has_roots_pin(pid));
 	if (!strcmp(name, "mignodes"))
 		return put_mignodes(svc, m.list, out);
 	return strcmp(name, "mighist") ? -EOPNOTSUPP : mobility_put_history(g, out);
@@ -99,6 +110,26 @@ static bool is_moving(const struct service *svc, const struct tree *t)
 	return false;
 }
 
+/* Records or removes root's pins, or refuses a user who would undo one. */
+static int change_pins(struct change *c, const struct tree *t)
+{
+	const bool is_on = *c->req->text == '1';
+	int r = 0;
+
+	if (strcmp(c->req->file, "lock") != 0)
+		return 0;
+	for (const struct tree_proc *p = t->procs; !r && p < t->procs + t->nr; p++) {
+		if (!c->req->uid) {
+			r = pins_set(p, is_on && rights_owner(p->pid));
+		} else if (!is_on && pins_have(p)) {
+			snprintf(c->reason, sizeof(c->reason),
+				 "root has pinned process %d, so only root can write 0", p->nspid);
+			r = -EPERM;
+		}
+	}
+	return r;
+}
+
 /* Returns how many processes it changed, or -errno. Those of other users keep their settings. */
 static int change_processes(struct change *c, const struct tree *t)
 {
@@ -134,7 +165,12 @@ static int change_tree(struct service *svc, struct change *c, pid_t root, struct
 		return r;
 	r = 1;
 	for (int pass = 0; pass < PASSES_MAX && r > 0; pass++)
-		r = tree_read(t, root) ?: is_moving(svc, t) ? -EBUSY : change_processes(c, t);
+		r = tree_read(t, root)	      ?:
+			    is_moving(svc, t) ? -EBUSY :
+		    change_pins(c, t)	      ?:
+						change_processes(c, t);
+	if (!c->req->uid)
+		pins_sweep();
 	balancer_wake(svc);
 	return r < 0 ? r : 0;
 }

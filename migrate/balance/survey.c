@@ -14,6 +14,7 @@
 #include "common/input.h"
 #include "common/proc.h"
 #include "migrate/process/own_programs.h"
+#include "migrate/process/pins.h"
 #include "migrate/process/tree.h"
 
 enum { LOOKS = 3, LOOK_PAUSE_US = 4000 };
@@ -139,7 +140,7 @@ static int add_process(struct survey *s, const struct tree_proc *proc)
 			    stat.rss_pages * (uint64_t)getpagesize() },
 		.nr_processes = 1,
 		.list = m.list,
-		.must_stay = m.balance != MOBILITY_BALANCED || m.is_locked ||
+		.must_stay = m.balance != MOBILITY_BALANCED || m.is_locked || pins_have(proc) ||
 			     tree_is_stub(proc->pid),
 	};
 	memcpy(p->name, stat.name, sizeof(p->name));

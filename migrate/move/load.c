@@ -29,6 +29,7 @@
 #include "migrate/guest/guest.h"
 #include "migrate/job/file_report.h"
 #include "migrate/move/cpu_check.h"
+#include "migrate/move/former_groups.h"
 #include "migrate/move/substitutes.h"
 #include "migrate/plan/files.h"
 #include "migrate/dump/images.h"
@@ -70,6 +71,7 @@ struct load {
 	struct messages backing; /* SAVED_BACKING */
 	struct saved_dir dir; /* no entries: it was saved without --files */
 	struct load_vm vm_files;
+	struct present_groups groups;
 	unsigned nr_overwritten; /* files of a process */
 	char overwritten[400]; /* the last one */
 	char newer[400]; /* where the later files of `dir` are, as a sentence */
@@ -110,6 +112,7 @@ static void load_free(struct load *l)
 	free(l->backing.buf);
 	free(l->restore.buf);
 	free(l->cpu_history);
+	free(l->groups.v);
 	free(l->piece);
 	free(l);
 }
@@ -144,6 +147,16 @@ struct tree_proc load_caller(struct service *svc, uint64_t move)
 }
 
 /* ---- [worker] out of the directory ---- */
+
+/* As saved_next_message(). */
+static int next_file(const struct load *l, struct wire_reader *rd, struct msg_move_file_req *ret_f)
+{
+	const int r = saved_next_message(rd, MSG_move_file, ret_f);
+
+	if (r > 0)
+		former_groups_drop(&l->groups, &ret_f->user.gid, &ret_f->groups);
+	return r;
+}
 
 static int take_image(void *ctx, const char *name)
 {
@@ -232,7 +245,7 @@ static int check_backing_files(struct load *l, int root)
 	struct msg_move_file_req f;
 	int r;
 
-	while ((r = saved_next_message(&rd, MSG_move_file, &f)) > 0) {
+	while ((r = next_file(l, &rd, &f)) > 0) {
 		const struct rights rights = { f.user.uid, f.user.gid, f.groups };
 		_cleanup_close_ int fd = rights_find(&rights, root, f.path, R_OK);
 
@@ -303,7 +316,7 @@ static int put_back_files(struct load *l)
 	if (!r)
 		r = saved_read(&l->saved, "copies", &copies.buf, &copies.len);
 	rd = (struct wire_reader){ (uint8_t *)copies.buf, (uint8_t *)copies.buf + copies.len };
-	while (!r && (r = saved_next_message(&rd, MSG_move_file, &f)) > 0) {
+	while (!r && (r = next_file(l, &rd, &f)) > 0) {
 		uint64_t ino = 0;
 
 		if (f.nr < l->req->kept.len && ((const uint8_t *)l->req->kept.p)[f.nr]) {
@@ -362,8 +375,11 @@ static int read_all(struct load *l, struct saved *s)
 		r = saved_each(s, take_optional, l);
 	if (!r)
 		r = saved_each(s, take_image, l);
+	if (!r)
+		r = former_groups_drop_in_images(&l->groups, l->images_path);
 	if (r)
 		return r;
+	former_groups_drop(&l->groups, &l->dir.head.rights.gid, &l->dir.head.rights.groups);
 	r = file_load(l->images_path, IMAGES_VM, IMAGES_VM_MAX, &l->vm.buf, &l->vm.len);
 	return r == -ENOENT ? private_base_adopt(l->images_path, l->svc->conf.node_id) ?: find_warnings(l) : r;
 }
@@ -414,7 +430,7 @@ static void read_directory(uv_work_t *w)
 		refuse(l, -EPERM, "%.800s: another user has saved this checkpoint: restart it as that user or as root",
 		       l->req->dir);
 	if (!r && !l->error)
-		r = read_all(l, &l->saved) ?: take_substitutes(l, &reader);
+		r = present_groups_find(&reader, &l->groups) ?: read_all(l, &l->saved) ?: take_substitutes(l, &reader);
 	if (r)
 		refuse(l, r, "%.800s: %s", l->req->dir, explain(r));
 }
@@ -597,6 +613,7 @@ static void ask_for_file(struct load *l)
 		return;
 	}
 	offer.req.move = l->move;
+	former_groups_drop(&l->groups, &offer.req.user.gid, &offer.req.groups);
 	l->is_offer_required = offer.req.how & OFFER_EXTERNAL;
 	file_offer_send(&offer);
 }
@@ -604,7 +621,7 @@ static void ask_for_file(struct load *l)
 static void ask_next(struct load *l)
 {
 	size_t len;
-	int r = saved_next_message(&l->at, MSG_move_file, &l->msg.file);
+	int r = next_file(l, &l->at, &l->msg.file);
 
 	if (r > 0) {
 		ask_for_file(l);

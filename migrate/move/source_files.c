@@ -67,6 +67,7 @@ struct source_files {
 	char caches[CACHES_MAX][KEY_SIZE]; /* the keys of nscd's, which a process may map at any time */
 	size_t nr_caches;
 	bool compares_private; /* the copy gets its own node's local files */
+	bool needs_names; /* The link that CRIU makes for a file without its name does not outlast the dump. */
 	bool knows_linked; /* the target accepts file_linked_hash() */
 	bool stopped; /* the process stands still */
 	/* the process that is being looked at */
@@ -305,6 +306,17 @@ static int report_held(struct source_files *f, const struct held *h, enum file_c
 	return file_report_put(&f->held, (struct file_report){ REPORT_HELD, 0, dir });
 }
 
+static bool has_lost_its_name(const struct held *h)
+{
+	char path[sizeof(h->link) + 32];
+	struct stat st;
+
+	if (replaced_name_len(h->link) == strlen(h->link))
+		return false;
+	snprintf(path, sizeof(path), "/proc/%d/root%s", h->pid, h->link);
+	return lstat(path, &st) || st.st_ino != h->ino;
+}
+
 static int take(void *ctx, const struct held *h)
 {
 	struct source_files *f = ctx;
@@ -315,6 +327,9 @@ static int take(void *ctx, const struct held *h)
 
 	if (class == FILE_PRIVATE && f->compares_private)
 		class = FILE_COMPARED;
+	if (f->needs_names && (class == FILE_CLUSTER || class == FILE_FOREIGN) && has_lost_its_name(h))
+		refuse(f, h, "busy-file", "it has lost the name by which it was opened, so a restart would not find it: try again when the "
+		       "program has opened it again");
 	if (!f->stopped && (class == FILE_CLUSTER || class == FILE_GONE))
 		note_mount(f, h);
 	switch (class) {
@@ -659,6 +674,7 @@ void source_files_compare(struct source *s, void (*done)(struct source *s))
 	}
 	s->files = f;
 	f->digests = s->svc->digests;
+	f->needs_names = s->p.kind == SOURCE_CHECKPOINT && !s->is_vm;
 	f->compares_private = s->p.kind == SOURCE_EPOCH;
 	f->knows_linked = transfer_is_understood(s, TRANSFER_device); /* they came in one version */
 	f->done = done;

@@ -15,6 +15,7 @@
 #include "migrate/move/source_depends.h"
 #include "migrate/move/source_internal.h"
 #include "migrate/process/mobility.h"
+#include "migrate/process/pins.h"
 
 #define LOOKS_MAX 2 /* more */
 #define LOOK_AGAIN_US 50000
@@ -67,7 +68,7 @@ struct plan_conf source_plan_conf(const struct service_conf *conf, enum source_k
 static void check_locked(const struct tree *tree, uint32_t cpid, struct reasons *reasons)
 {
 	for (size_t i = 0; i < tree->nr; i++) {
-		if (tree->procs[i].state == 'Z' || !mobility_of(tree->procs[i].pid).is_locked)
+		if (tree->procs[i].state == 'Z' || !(mobility_of(tree->procs[i].pid).is_locked || pins_have(&tree->procs[i])))
 			continue;
 		reasons_add(reasons, "locked process %u %s pinned to its node", cpid, i ? "has a descendant that is" : "is");
 		return;

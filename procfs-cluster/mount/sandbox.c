@@ -116,7 +116,8 @@ static struct verdict judge(struct sandboxes *s, const struct fuse_ctx *who)
 	struct proc_status st;
 	uint64_t user_ns;
 
-	/* The caller is outside the mount's pid namespace, as root on the host of a container is. */
+	/* The caller is outside the mount's pid namespace, as root on the host of a container is.
+	 */
 	if (!who->pid && !who->uid)
 		v.reach = REACH_ALL;
 	if (!who->pid || proc_status_read_at(s->proc_fd, who->pid, &st))

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * How far a caller reaches. The nodes know only its user and group, but the kernel would allow a
- * caller in a sandbox less than that user. The namespaces of a job and of globalview are no sandbox.
+ * caller in a sandbox less than that user. The namespaces of a job and of globalview are no
+ * sandbox.
  */
 #ifndef CFS_PROCFS_SANDBOX_H
 #define CFS_PROCFS_SANDBOX_H
@@ -12,8 +13,8 @@
 
 enum sandbox_reach {
 	REACH_ALL, /* as far as its user */
-	/* What everybody may read. It has its own user namespace, or no_new_privs, which Landlock and
-	 * seccomp need and which is all that shows of them. */
+	/* What everybody may read. It has its own user namespace, or no_new_privs, which Landlock
+	 * and seccomp need and which is all that shows of them. */
 	REACH_PUBLIC,
 	REACH_NOTHING, /* It has its own pid namespace. */
 };

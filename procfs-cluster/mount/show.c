@@ -22,7 +22,8 @@ static void confine(struct show *s, const struct fuse_ctx *who)
 	enum sandbox_reach reach = REACH_ALL;
 
 	if (cpid)
-		reach = (tree_is_public(s->node.id) ? sandbox_recent_reach : sandbox_reach)(s->fs->sandboxes, who, cpid);
+		reach = (tree_is_public(s->node.id) ? sandbox_recent_reach :
+						      sandbox_reach)(s->fs->sandboxes, who, cpid);
 	if (reach != REACH_ALL)
 		s->uid = s->gid = SANDBOX_ID;
 	s->is_barred = reach == REACH_NOTHING;

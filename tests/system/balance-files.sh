@@ -47,6 +47,15 @@ must_fail "process $parent has a descendant that is pinned to its node: write 0 
 put "$parent/lock" 0
 must_be "the child's lock" "$(get "$child/lock")" 0
 
+step "only root can undo root's pin"
+on node2 sh -c "echo 1 >/cluster/proc/$child/lock"
+must_fail "only root can write 0" put "$parent/lock" 0
+as 1234 prlimit --pid $((child & (1 << 22) - 1)) --locks=unlimited:
+must_be "the lock after the user has reset the limit" "$(get "$child/lock")" 1
+must_fail "is pinned to its node" as 1234 cfs migrate "$child" node2
+on node2 sh -c "echo 0 >/cluster/proc/$child/lock"
+must_be "the child's lock" "$(get "$child/lock")" 0
+
 step "mignodes and mighist travel, and outlast the daemon"
 put "$parent/mignodes" "NODE3, node2"
 as 1234 cfs migrate "$parent" node2

@@ -26,6 +26,7 @@
 #include "fuse/kernel/affinity.h"
 #include "fuse/kernel/attach.h"
 #include "fuse/kernel/caller.h"
+#include "fuse/request/author_tag.h"
 #include "fuse/request/foreign.h"
 #include "fuse/request/kernel_wait.h"
 #include "fuse/mount.h"
@@ -355,8 +356,10 @@ int serve(struct mount_conf *conf, const struct held *held, unsigned pid_bits, c
 		r = start_device(d);
 	if (r == 0)
 		r = undo_tag_start(&d->mount);
-	if (r == 0)
+	if (r == 0) {
 		name_report_start(&d->mount);
+		author_tag_look(&d->mount);
+	}
 	if (r == 0)
 		r = affinity_new(&d->loop, &d->affinity);
 	if (r == 0)

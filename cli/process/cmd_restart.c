@@ -76,7 +76,7 @@ int cmd_restart(int argc, char **argv)
 	struct args a = { 0 };
 	const struct cli_option options[] = {
 		{ "node", 'n', "NODE", 0, "The node on which the job starts [this node]", .text = &a.node },
-		{ "force", 'f', NULL, 0, "Start even if a running process has the pid of the saved process", .flag = &a.force },
+		{ "force", 'f', NULL, 0, "Start even if the saved pid is in use, or other programs have changed its files", .flag = &a.force },
 		{ 0 },
 	};
 

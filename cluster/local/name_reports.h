@@ -21,12 +21,13 @@
 struct name_report {
 	/*
 	 * FAN_CREATE, FAN_DELETE or FAN_MOVED_TO. A link that is followed and the source of a
-	 * rename count as read: FAN_CLOSE_NOWRITE.
+	 * rename count as read: FAN_CLOSE_NOWRITE. FAN_OPEN: a file is opened for writing, or with
+	 * FAN_MOVED_TO replaced. FAN_MODIFY is added if a file is opened or created with O_APPEND.
 	 */
 	uint64_t event;
 	uint64_t dev; /* of the mount */
-	uint64_t node; /* the kernel's number of the directory, or of the link */
-	char name[NAME_MAX + 1]; /* empty for a link */
+	uint64_t node; /* the kernel's number of the directory, or of the link or file */
+	char name[NAME_MAX + 1]; /* empty for those */
 };
 
 #endif

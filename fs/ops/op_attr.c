@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* setattr, set_flags, touch_atime. */
 #include "fs/inode/acl.h"
+#include "fs/inode/authorship.h"
 #include "fs/inode/caller.h"
 #include "fs/inode/xattr.h"
 #include "fs/ops/content.h"
@@ -82,6 +83,7 @@ int op_setattr(struct op_env *env, const struct msg_setattr_req *req, struct msg
 	struct inode in;
 	int r = inode_load(env->view, req->ino, &in);
 	bool member = !r && caller_in_group(&req->cred, &in);
+	const struct authored_change change = { &req->undo, r ? 0 : in.mtime, r ? 0 : in.size, req->valid & SETATTR_SIZE ? req->size : UINT64_MAX };
 
 	if (!r)
 		r = check_rights(req, &in);
@@ -105,6 +107,8 @@ int op_setattr(struct op_env *env, const struct msg_setattr_req *req, struct msg
 		else
 			inode_touch(&in, env->now_ns);
 		set_times(env, req, &in);
+		if (in.mtime != change.old_mtime)
+			authorship_note(&in, change);
 		inode_save(txn, &in);
 	}
 	inode_to_attr(&in, &rep->attr);

@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "common/cleanup.h"
+#include "fs/inode/authorship.h"
 #include "fs/inode/blocks.h"
 #include "fs/inode/caller.h"
 #include "fs/inode/xattr.h"
@@ -112,11 +113,13 @@ static void take_room(struct op_env *env, const struct inode *before, const stru
 	env->room.taken = takes || env->room.debt.is_paid ? len + ROOM_META : 0;
 }
 
-static void save_written(struct op_env *env, struct inode *in, const struct wire_cred *cred, bool kill_priv, struct txn *txn)
+static void save_written(struct op_env *env, struct inode *in, const struct wire_cred *cred, bool kill_priv, struct authored_change change,
+			 struct txn *txn)
 {
 	if (kill_priv)
 		inode_kill_priv(in, caller_in_group(cred, in));
 	inode_touch_content(in, env->now_ns);
+	authorship_note(in, change);
 	inode_save(txn, in);
 }
 
@@ -190,7 +193,8 @@ int op_write(struct op_env *env, const struct msg_write_req *req, struct msg_wri
 			env->room.taken = 2 * len + ROOM_META;
 			env->room.debt.is_paid &= !snapshot_newest(env->snapshots);
 		}
-		save_written(env, &in, &req->cred, req->flags & WRITE_KILL_PRIV, txn);
+		save_written(env, &in, &req->cred, req->flags & WRITE_KILL_PRIV,
+			     (struct authored_change){ &req->undo, before.mtime, before.size, off }, txn);
 	}
 	rep->written = req->flags & WRITE_PAGES ? req->data.len : (uint32_t)len;
 	inode_to_attr(&in, &rep->attr);
@@ -267,6 +271,7 @@ static int reserve(struct op_env *env, struct inode *in, const struct msg_falloc
 
 int op_fallocate(struct op_env *env, const struct msg_fallocate_req *req, struct msg_fallocate_rep *rep, struct txn *txn)
 {
+	struct authored_change change;
 	struct inode in;
 	int r = inode_load(env->view, req->ino, &in);
 
@@ -283,6 +288,7 @@ int op_fallocate(struct op_env *env, const struct msg_fallocate_req *req, struct
 	if (req->off > INODE_SIZE_MAX || req->len > INODE_SIZE_MAX || req->off + req->len > op_size_max(env, req->off + req->len))
 		return -EFBIG;
 	env->room.taken = 0;
+	change = (struct authored_change){ &req->undo, in.mtime, in.size, req->off };
 	if (req->mode & FALLOC_FL_PUNCH_HOLE)
 		r = content_punch(env, &in, req->off, req->len, txn);
 	else
@@ -292,7 +298,7 @@ int op_fallocate(struct op_env *env, const struct msg_fallocate_req *req, struct
 	if (r < 0)
 		return r;
 	/* Here the kernel does not say whether the caller may keep the set-id bits, so only root does. */
-	save_written(env, &in, &req->cred, req->cred.uid, txn);
+	save_written(env, &in, &req->cred, req->cred.uid, change, txn);
 	inode_to_attr(&in, &rep->attr);
 	return 0;
 }
@@ -451,6 +457,8 @@ static int copy(struct op_env *env, const struct snapshot_view *snapshot, const 
 	int r = load(env, snapshot, req, &c);
 
 	if (!r && c.len) {
+		const struct authored_change change = { &req->undo, c.to.mtime, c.to.size, req->off };
+
 		r = cut_piece(env, &c);
 		if (!r)
 			r = copy_piece(env, &c, txn);
@@ -459,7 +467,7 @@ static int copy(struct op_env *env, const struct snapshot_view *snapshot, const 
 		if (r < 0)
 			return r;
 		/* The set-id bits go as with fallocate(2). */
-		save_written(env, &c.to, &req->cred, req->cred.uid, txn);
+		save_written(env, &c.to, &req->cred, req->cred.uid, change, txn);
 	}
 	if (r < 0)
 		return r;

@@ -5,6 +5,7 @@
 #include <sys/xattr.h>
 
 #include "fs/inode/acl.h"
+#include "fs/inode/authorship.h"
 #include "fs/inode/caller.h"
 #include "fs/inode/xattr.h"
 #include "fs/ops/op_impl.h"
@@ -21,16 +22,20 @@ static int check_name(const char *name)
 int op_getxattr(struct op_env *env, const struct msg_getxattr_req *req, struct msg_getxattr_rep *rep)
 {
 	VIEW_VALUE(val);
+	const bool is_authorship = !strcmp(req->attr_name, AUTHORSHIP_XATTR);
 	struct inode in;
-	int r = check_name(req->attr_name);
+	int r = is_authorship ? 0 : check_name(req->attr_name);
 
 	if (!r)
 		r = inode_load(env->view, req->ino, &in);
 	if (r < 0)
 		return r;
-	r = strcmp(req->attr_name, ACL_ACCESS_NAME) ? xattr_load(env->view, &in, req->attr_name, &val) : acl_load(env->view, &in, &val);
-	if (!r)
-		r = wire_put_bytes(env->scratch, val.p, val.len);
+	if (is_authorship) {
+		r = authorship_of(&in) ? wire_put_bytes(env->scratch, authorship_of(&in), AUTHORSHIP_LEN) : -ENODATA;
+	} else {
+		r = strcmp(req->attr_name, ACL_ACCESS_NAME) ? xattr_load(env->view, &in, req->attr_name, &val) : acl_load(env->view, &in, &val);
+		r = r ?: wire_put_bytes(env->scratch, val.p, val.len);
+	}
 	rep->value = op_scratch(env);
 	return r;
 }

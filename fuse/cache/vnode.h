@@ -57,6 +57,8 @@ struct vnode {
 	uint64_t nr_lookups;
 	uint32_t nr_opens; /* files open here, and opens under way */
 	uint32_t nr_mappable; /* of those the ones through which memory can be stored into */
+	uint32_t mapped_by;   /* their author (fuse/request/author_tag.h), */
+	bool has_known_mappers; /* if this daemon knows that */
 	uint32_t nr_writers;  /* of those the ones for writing, since this daemon has started */
 	struct vnode_run {
 		uint64_t change, opening; /* The server allowed execve(2) at these counts (writable.c); zeros: it has to be asked. */

@@ -65,7 +65,7 @@ static void create_done(struct request *rq, int status, const void *rep_)
 	}
 	NAME_MADE(rq, rep);
 	if (rep->made) {
-		name_report(rq, FAN_CREATE, rq->parent, rq->name);
+		name_report(rq, FAN_CREATE | (rq->fi.flags & O_APPEND ? FAN_MODIFY : 0), rq->parent, rq->name);
 		fuse_op_adopt_open(rq, &rep->attr);
 		return;
 	}

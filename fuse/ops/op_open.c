@@ -15,6 +15,8 @@
 #include "fuse/kernel/channel.h"
 #include "fuse/ops/atime.h"
 #include "fuse/ops/early.h"
+#include "fuse/ops/name_report.h"
+#include "fuse/request/author_tag.h"
 #include "fuse/request/nfs_leases.h"
 #include "fuse/ops/ops.h"
 #include "fuse/coherence/lend.h"
@@ -263,6 +265,8 @@ static void answer_open(struct request *rq, struct vnode *in, const struct wire_
 	set_reply_flags(rq, in);
 	if (mappable && t->m->undo_jobs)
 		undo_job_note_open(rq, in);
+	if (mappable)
+		author_tag_note_open(rq, in);
 	in->nr_mappable += mappable;
 	in->nr_writers += !!(open_flags(flags) & OPEN_WRITE);
 	in->mapped.is_bypassed |= rq->fi.flags & (O_APPEND | O_DIRECT) && open_flags(rq->fi.flags) & OPEN_WRITE;
@@ -418,10 +422,12 @@ void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		return;
 	}
 	rq->opens_to_write = open_flags(fi->flags) & OPEN_WRITE;
-	if (rq->opens_to_write)
+	if (rq->opens_to_write) {
+		name_report(rq, FAN_OPEN | (fi->flags & O_APPEND ? FAN_MODIFY : 0), rq->parent, "");
 		writable_check(rq, fi->flags & O_APPEND, open_allowed);
-	else
+	} else {
 		open_allowed(rq);
+	}
 }
 
 void fuse_op_adopt_open(struct request *rq, const struct wire_attr *attr)

@@ -184,7 +184,7 @@ static void rename_done(struct request *rq, int status, const void *rep_)
 	if (status == 0) {
 		has_place(rq->t, rep->attr.ino, rq->new_parent, rq->new_name);
 		name_report(rq, m->flags & RENAME_EXCHANGE ? FAN_MOVED_TO : FAN_DELETE | FAN_CLOSE_NOWRITE, rq->parent, rq->name);
-		name_report(rq, FAN_MOVED_TO, rq->new_parent, rq->new_name);
+		name_report(rq, FAN_MOVED_TO | (rep->replaced || m->flags & RENAME_EXCHANGE ? FAN_OPEN : 0), rq->new_parent, rq->new_name);
 	}
 	if (status == 0 && rq->msg.rename.flags & RENAME_EXCHANGE) {
 		has_place(rq->t, rep->replaced, rq->parent, rq->name);

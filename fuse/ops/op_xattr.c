@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "cluster/client/confwatch.h"
+#include "cluster/local/authors.h"
 #include "common/log.h"
 #include "fs/inode/acl.h"
 #include "fs/inode/xattr.h"
@@ -15,6 +16,7 @@
 #include "fuse/ops/ops.h"
 #include "fuse/ops/removed.h"
 #include "fuse/ops/undo_xattr.h"
+#include "fuse/request/author_tag.h"
 #include "fuse/request/reply.h"
 #include "wire/fileop.h"
 
@@ -115,14 +117,14 @@ void fuse_op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t s
 		return;
 	if (!fuse_req_ctx(req)->uid && !strcmp(name, NAME_REPORTS_XATTR))
 		name_report_start(mount_of(req));
-	if (!is_stored(req, name)) {
+	if (!is_stored(req, name) && strncmp(name, "system.cfs.author", strlen("system.cfs.author"))) {
 		reply_raw_err(req, needs_level(name) ? status_if_absent(mount_of(req), name) : -EOPNOTSUPP);
 		return;
 	}
 	rq = request_named(req, ino, name);
 	if (!rq)
 		return;
-	if (is_known_absent(rq)) {
+	if (author_tag_command(rq, name) || (strcmp(name, AUTHORSHIP_XATTR) && is_known_absent(rq))) {
 		reply_err(rq, status_if_absent(rq->t->m, name));
 		return;
 	}

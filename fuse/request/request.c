@@ -16,6 +16,7 @@
 #include "fuse/coherence/lend.h"
 #include "fuse/coherence/pages.h"
 #include "fuse/delegation/tenure.h"
+#include "fuse/request/author_tag.h"
 #include "fuse/request/proof.h"
 
 #define FREE_REQUESTS_MAX 64
@@ -259,6 +260,8 @@ void request_call(struct request *rq, enum msg_type type, request_done done)
 	rq->t->nr_changing += needs_sync(rq);
 	if (rq->freq)
 		fuse_req_interrupt_func(rq->freq, on_interrupt, rq);
+	if (rq->op.core.change)
+		author_tag_change(rq);
 	if (rq->t->m->undo_jobs && rq->op.core.change && rq->t->m->undo_waits(rq))
 		return;
 	/* May end the operation, and with it the request. */

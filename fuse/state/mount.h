@@ -100,6 +100,12 @@ struct mount {
 		uint64_t look_ms; /* when it looks for such jobs again; 0: there is none */
 		uint64_t dev;	  /* 0: not known yet */
 	} names; /* for jobs that want reports (name_report.h) */
+	struct {
+		uint64_t look_ms; /* likewise */
+		struct known_author {
+			uint32_t thread, author;
+		} known[64];
+	} authors; /* of saved processes (author_tag.h) */
 	struct request *requests; /* all that exist, the oldest first */
 	uint64_t last_serial;	  /* of a request */
 	struct request *latest_request; /* of the kernel, until it is answered */

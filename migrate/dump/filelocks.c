@@ -73,11 +73,14 @@ static int image_open(const char *images)
 
 /* ---- source ---- */
 
+#define LOCKED_IMAGE "locked-files.img" /* their inode numbers in the cluster, as le64 */
+
 struct dump {
 	const struct plan_devs *cfs;
 	const char *images;
 	uint64_t move;
 	int image; /* -1: not open yet */
+	struct wire_writer locked; /* LOCKED_IMAGE */
 };
 
 static int add(struct dump *d, const struct lock_ioctl_next *l, pid_t nspid, int fd)
@@ -96,7 +99,7 @@ static int add(struct dump *d, const struct lock_ioctl_next *l, pid_t nspid, int
 }
 
 /* All locks that can be taken again through the descriptor FD of the process; OWN is a copy of it. */
-static int dump_fd(struct dump *d, const struct tree_proc *p, int fd, int own)
+static int dump_fd(struct dump *d, const struct tree_proc *p, int fd, int own, uint64_t ino)
 {
 	int flags = fcntl(own, F_GETFL), mode = flags & O_ACCMODE, r = 0;
 
@@ -109,7 +112,7 @@ static int dump_fd(struct dump *d, const struct tree_proc *p, int fd, int own)
 
 		if (ioctl(own, LOCK_IOCTL_NEXT, &l) < 0)
 			return errno == ENODATA || errno == ENOTTY ? 0 : -errno; /* ENOTTY: no file, but one of /cluster/proc */
-		r = add(d, &l, p->nspid, fd);
+		r = add(d, &l, p->nspid, fd) ?: wire_put_u64(&d->locked, &ino);
 	}
 	return r;
 }
@@ -155,7 +158,7 @@ static int dump_proc(struct dump *d, const struct tree_proc *p)
 		if (fstatat(dirfd(dir), e->d_name, &st, 0) || !S_ISREG(st.st_mode) || !plan_devs_has(d->cfs, st.st_dev))
 			continue;
 		own = unix_pidfd_getfd(pidfd, fd);
-		r = own < 0 ? -errno : dump_fd(d, p, fd, own);
+		r = own < 0 ? -errno : dump_fd(d, p, fd, own, st.st_ino);
 		if (r)
 			return r;
 	}
@@ -178,6 +181,21 @@ void filelocks_dump(const struct tree *tree, const struct plan_devs *cfs, uint64
 	}
 	if (d.image >= 0)
 		close(d.image);
+	if (d.locked.len && file_replace(images, LOCKED_IMAGE, d.locked.buf, d.locked.len, 0600))
+		reasons_add(reasons, "lock: the file locks cannot be saved");
+	wire_writer_release(&d.locked);
+}
+
+bool filelocks_were_held(const char *images, uint64_t ino)
+{
+	_cleanup_free_ char *inodes = NULL;
+	size_t len = 0;
+	const int r = file_load(images, LOCKED_IMAGE, SIZE_MAX / 2, &inodes, &len);
+
+	for (size_t at = 0; !r && at + sizeof(ino) <= len; at += sizeof(ino))
+		if (!ino || get_le64(inodes + at) == ino)
+			return true;
+	return r && r != -ENOENT;
 }
 
 /* ---- target ---- */

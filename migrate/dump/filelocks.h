@@ -15,6 +15,8 @@
  */
 void filelocks_dump(const struct tree *tree, const struct plan_devs *cfs, uint64_t move, const char *images,
 		    struct reasons *reasons);
+/* Did the tree in IMAGES hold a lock on that inode of the cluster, or with 0 on any? */
+bool filelocks_were_held(const char *images, uint64_t ino);
 
 /* At the target: this node's mounts, to tell them what goes on. Init to zero. */
 struct filelocks_mounts {

@@ -404,6 +404,13 @@ bool saved_matches(const struct saved *s, const char *name, int fd)
 	return find_line(s, name, hex, &size) && !pass(fd, -1, s->skips_zeros, size, found, &size) && !strcmp(hex, found);
 }
 
+int saved_verify(const struct saved *s, const char *name)
+{
+	_cleanup_close_ int fd = open_one(s, name);
+
+	return fd < 0 ? fd : saved_matches(s, name, fd) ? 0 : -EKEYREJECTED;
+}
+
 int saved_extract(const struct saved *s, const char *name, int to)
 {
 	char hex[HEX_LEN + 1], found[HEX_LEN + 1];

@@ -47,6 +47,8 @@ int saved_open(const char *path, const struct rights *reader, const char *tls_di
 int saved_each(const struct saved *s, int (*fn)(void *ctx, const char *name), void *ctx);
 /* Does FD have the contents that were saved as NAME? */
 bool saved_matches(const struct saved *s, const char *name, int fd);
+/* -EKEYREJECTED: the file NAME is not what was saved. */
+int saved_verify(const struct saved *s, const char *name);
 /* Copies a file to TO, which is empty and nobody else's. -EKEYREJECTED: it is not what was saved, and TO must not be used. */
 int saved_extract(const struct saved *s, const char *name, int to);
 /*

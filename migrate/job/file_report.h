@@ -51,6 +51,9 @@ enum {
 	REPORT_BY_MOUNT = 1 << 11, /* CFS has reported this name, in order and without merging. */
 	REPORT_OUTPUT_OPENED = 1 << 12, /* The job waits until its output file is up to date. */
 	REPORT_SRUN_STARTED = 1 << 13, /* `id` is its process group, or its pid if it has ended. */
+	REPORT_OPENED =
+		1 << 14, /* a file of the cluster, for writing; or a rename has replaced it */
+	REPORT_APPENDS = 1 << 15, /* It was opened or created with O_APPEND. */
 };
 
 struct file_report {

@@ -108,6 +108,8 @@ static void report_event(struct job_written *w, uint32_t source, uint64_t mask, 
 {
 	const uint32_t flags = source | (mask & FAN_CLOSE_NOWRITE ? REPORT_READ : 0) |
 			       (mask & FAN_CLOSE_WRITE ? REPORT_WRITTEN : 0) |
+			       (mask & FAN_OPEN ? REPORT_OPENED : 0) |
+			       (mask & FAN_MODIFY ? REPORT_APPENDS : 0) |
 			       (mask & FAN_CREATE ? REPORT_CREATED : 0) |
 			       (mask & FAN_MOVED_TO ? REPORT_RENAMED : 0) |
 			       (mask & (FAN_DELETE | FAN_MOVED_FROM) ? REPORT_REMOVED : 0);

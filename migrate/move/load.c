@@ -25,11 +25,13 @@
 #include "common/file.h"
 #include "common/log.h"
 #include "common/proc.h"
-#include "migrate/dump/replace.h"
+#include "common/text_file.h"
 #include "migrate/guest/guest.h"
 #include "migrate/job/file_report.h"
+#include "migrate/move/author.h"
 #include "migrate/move/cpu_check.h"
 #include "migrate/move/former_groups.h"
+#include "migrate/move/load_files.h"
 #include "migrate/move/substitutes.h"
 #include "migrate/plan/files.h"
 #include "migrate/dump/images.h"
@@ -71,6 +73,9 @@ struct load {
 	struct messages backing; /* SAVED_BACKING */
 	struct saved_dir dir; /* no entries: it was saved without --files */
 	struct load_vm vm_files;
+	struct messages points; /* SAVED_POINTS */
+	struct load_files written;
+	struct rights reader; /* who has asked for the restart */
 	struct present_groups groups;
 	unsigned nr_overwritten; /* files of a process */
 	char overwritten[400]; /* the last one */
@@ -110,6 +115,7 @@ static void load_free(struct load *l)
 	free(l->offers.buf);
 	free(l->vm.buf);
 	free(l->backing.buf);
+	free(l->points.buf);
 	free(l->restore.buf);
 	free(l->cpu_history);
 	free(l->groups.v);
@@ -171,8 +177,8 @@ static int take_image(void *ctx, const char *name)
 	return to < 0 ? -errno : saved_extract(&l->saved, name, to);
 }
 
-/* The file as its process could open it; or a new one in its place. */
-static int open_copy(const struct msg_move_file_req *f, int root, int access_mode)
+/* The file as its process could open it; or if it CREATES, a new one in its place. */
+static int open_copy(const struct msg_move_file_req *f, int root, bool creates)
 {
 	const struct rights rights = { f->user.uid, f->user.gid, f->groups };
 	_cleanup_close_ int at = rights_find(&rights, root, f->path, W_OK), parent = -1;
@@ -181,16 +187,16 @@ static int open_copy(const struct msg_move_file_req *f, int root, int access_mod
 	int fd;
 
 	if (at >= 0) {
-		fd = open(FD_PATH(at), access_mode | O_CLOEXEC);
+		fd = open(FD_PATH(at), O_RDWR | O_CLOEXEC);
 		return fd < 0 ? -errno : fd;
 	}
-	if (at != -ENOENT || !name)
+	if (at != -ENOENT || !name || !creates)
 		return at;
 	*name++ = 0;
 	parent = rights_find(&rights, root, *dir ? dir : "/", W_OK | X_OK);
 	if (parent < 0)
 		return parent;
-	fd = openat(parent, name, access_mode | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, f->mode & 0777);
+	fd = openat(parent, name, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, f->mode & 0777);
 	if (fd >= 0 && (fchown(fd, f->owner.uid, f->owner.gid) || fchmod(fd, f->mode & 0777))) {
 		close(fd);
 		return -EPERM;
@@ -217,13 +223,6 @@ static const char *explain(int error)
 					  strerror(-error);
 }
 
-static int overwrite(struct load *l, const char *path, int from, int to)
-{
-	l->nr_overwritten++;
-	format_line(l->overwritten, sizeof(l->overwritten), "%s", path);
-	return replace_contents(to, from);
-}
-
 static int take_vm_result(struct load *l, int error)
 {
 	if (error)
@@ -231,12 +230,23 @@ static int take_vm_result(struct load *l, int error)
 	return error;
 }
 
-static int add_vm_file(struct load *l, const struct msg_move_file_req *f, int saved, int fd)
+/* Nothing is written over before it is known to be what was saved. */
+static int add_vm_file(struct load *l, const struct msg_move_file_req *f, int root)
 {
 	const struct rights user = { f->user.uid, f->user.gid, f->groups };
-	_cleanup_close_ int spare = saved_spool(&l->saved, O_RDWR);
+	_cleanup_close_ int spool = saved_spool(&l->saved, O_RDWR), spare = saved_spool(&l->saved, O_RDWR), fd = -1;
+	char name[32];
+	struct stat st;
+	int r;
 
-	return spare < 0 ? spare : take_vm_result(l, load_vm_add(&l->vm_files, &user, f->path, fd, saved, spare));
+	snprintf(name, sizeof(name), "files.%u", f->nr);
+	r = spool < 0 ? spool : spare < 0 ? spare : saved_extract(&l->saved, name, spool);
+	fd = r ?: open_copy(f, root, true);
+	r = fd < 0 ? fd : take_vm_result(l, load_vm_add(&l->vm_files, &user, f->path, fd, spool, spare));
+	if (r || fstat(fd, &st))
+		return r ?: -errno;
+	exchange_inode(&l->restore_request, f->move, st.st_ino);
+	return 0;
 }
 
 static int check_backing_files(struct load *l, int root)
@@ -257,26 +267,87 @@ static int check_backing_files(struct load *l, int root)
 	return r;
 }
 
-/* Nothing is written over before it is known to be what was saved. */
-static int put_back_file(struct load *l, const struct msg_move_file_req *f, int root, uint64_t *ret_ino)
+/* With IS_TRIAL it only looks for a reason to stop. */
+static int reset_file(struct load *l, const struct msg_move_file_req *saved, int root, bool is_trial)
 {
-	const int access_mode = l->vm.buf ? O_RDWR : O_WRONLY;
-	_cleanup_close_ int spool = saved_spool(&l->saved, access_mode), fd = -1;
-	char name[32];
+	const unsigned hint = saved->nr < l->req->kept.len ? ((const uint8_t *)l->req->kept.p)[saved->nr] : RESET_BY_RULE;
+	_cleanup_close_ int fd = hint == RESET_LEAVE ? -ENOENT : open_copy(saved, root, false);
+	const bool is_in_dir = l->dir.nr && path_is_within(saved->path, l->dir.head.path);
+	struct load_file f = { saved->path, saved->nr, saved->move, hint | (is_in_dir && hint & RESET_BY_RULE ? RESET_WITH_DIRECTORY : 0), fd };
+	struct load_step step;
 	struct stat st;
+	int r = fd < 0 && fd != -ENOENT ? fd : is_trial ? load_files_verify(&l->written, &f) : 0;
+
+	r = r ?: load_files_judge(&l->written, &f, &step);
+
+	/* The copy that is kept is for the caller to read. */
+	if (!r && step.what && step.keeper && l->reader.uid && !rights_may_read(&l->reader, fd))
+		r = -EACCES;
+	if (r || is_trial || hint == RESET_LEAVE)
+		return r;
+	if (fd < 0)
+		f.fd = fd = open_copy(saved, root, true);
+	if (fd >= 0 && step.what) {
+		l->nr_overwritten++;
+		format_line(l->overwritten, sizeof(l->overwritten), "%s", f.path);
+	}
+	r = fd < 0 ? fd : load_files_reset(&l->written, &f, &step);
+	if (r || fstat(fd, &st))
+		return r ?: -errno;
+	exchange_inode(&l->restore_request, f.ino, st.st_ino);
+	return 0;
+}
+
+static int reset_files(struct load *l, const struct messages *copies, int root, bool is_trial)
+{
+	struct wire_reader rd = { (uint8_t *)copies->buf, (uint8_t *)copies->buf + copies->len };
+	struct msg_move_file_req f;
 	int r;
 
-	snprintf(name, sizeof(name), "files.%u", f->nr);
-	r = spool < 0 ? spool : saved_extract(&l->saved, name, spool);
-	if (!r)
-		fd = open_copy(f, root, access_mode);
-	if (!r)
-		r = fd < 0 ? fd : l->vm.buf ? add_vm_file(l, f, spool, fd) : overwrite(l, f->path, spool, fd);
-	if (!r && fstat(fd, &st))
-		r = -errno;
-	if (!r)
-		*ret_ino = st.st_ino;
+	while ((r = next_file(l, &rd, &f)) > 0) {
+		r = !l->vm.buf ? reset_file(l, &f, root, is_trial) : is_trial ? 0 : add_vm_file(l, &f, root);
+		if (r == LOAD_FILES_CHANGED)
+			refuse(l, r, "%.600s: another program has changed this file since the checkpoint, and the job cannot go on with that: %s",
+			       f.path, l->req->caller ? "put the old contents back, or add --with-changes" :
+							"move the file away, or add --force to replace it and keep a copy");
+		if (r) {
+			refuse(l, r, "%.800s: %s", f.path, explain(r));
+			return r;
+		}
+	}
 	return r;
+}
+
+/* The job's own changes go with the checkpoint. A supervisor's checkpoints come and go in its directory. */
+static void prepare_keepers(struct load *l)
+{
+	struct load_files *w = &l->written;
+	int len = (int)strlen(l->req->dir);
+
+	while (len > 1 && l->req->dir[len - 1] == '/')
+		len--;
+	while (l->req->caller && len > 1 && l->req->dir[--len] != '/')
+		;
+	*w = (struct load_files){ &l->saved, l->images_path, { l->points.buf, (uint32_t)l->points.len }, reset_load_author(l->images_path),
+				  l->req->force && !l->req->caller, .own.user = &l->reader, .foreign.user = &l->reader };
+	snprintf(w->foreign.dir, sizeof(w->foreign.dir), "%.*s.newer-XXXXXX", len, l->req->dir);
+	snprintf(w->own.dir, sizeof(w->own.dir), "%s/newer-XXXXXX", l->req->dir);
+	/* A checkpoint in a snapshot or on a read-only disk leaves only the user's temporary files. */
+	if (faccessat(l->saved.dir, ".", W_OK, 0)) {
+		snprintf(w->own.dir, sizeof(w->own.dir), "/var/tmp/cfs-kept-XXXXXX");
+		snprintf(w->foreign.dir, sizeof(w->foreign.dir), "/var/tmp/cfs-kept-XXXXXX");
+	}
+}
+
+static void warn_of_replaced(struct load *l)
+{
+	const struct reset_keeper *k = &l->written.foreign;
+	const size_t used = strlen(l->warning);
+
+	if (!k->nr)
+		return;
+	format_line(l->newer, sizeof(l->newer), "the later contents of %.150s%s are kept in %.180s", k->first, k->nr > 1 ? " and other files" : "", k->dir);
+	format_line(l->warning + used, sizeof(l->warning) - used, "%s%s", used ? "; " : "", l->newer);
 }
 
 static void note_restored(void *ctx, const char *path, uint64_t old, uint64_t new)
@@ -303,32 +374,24 @@ static int put_back_dir(struct load *l)
 	return r;
 }
 
+/* What this thread writes counts as the job's, so that the next restart repeats an interrupted one. */
 static int put_back_files(struct load *l)
 {
 	_cleanup_close_ int root = open("/", O_PATH | O_DIRECTORY | O_CLOEXEC);
+	const char *type = l->svc->conf.cfs_type;
 	struct messages copies = { 0 };
-	struct msg_move_file_req f;
-	struct wire_reader rd;
 	int r = l->backing.buf ? check_backing_files(l, root) : 0;
 
+	prepare_keepers(l);
+	r = r ?: saved_read(&l->saved, "copies", &copies.buf, &copies.len) ?: reset_files(l, &copies, root, true);
+	if (!r && l->written.author)
+		r = author_give(type, gettid(), l->written.author);
 	if (!r && l->dir.nr)
 		r = put_back_dir(l);
-	if (!r)
-		r = saved_read(&l->saved, "copies", &copies.buf, &copies.len);
-	rd = (struct wire_reader){ (uint8_t *)copies.buf, (uint8_t *)copies.buf + copies.len };
-	while (!r && (r = next_file(l, &rd, &f)) > 0) {
-		uint64_t ino = 0;
-
-		if (f.nr < l->req->kept.len && ((const uint8_t *)l->req->kept.p)[f.nr]) {
-			r = 0;
-			continue;
-		}
-		r = put_back_file(l, &f, root, &ino);
-		if (!r)
-			exchange_inode(&l->restore_request, f.move, ino);
-		else
-			refuse(l, r, "%.800s: %s", f.path, explain(r));
-	}
+	r = r ?: reset_files(l, &copies, root, false);
+	if (l->written.author)
+		author_give(type, gettid(), AUTHOR_NONE);
+	warn_of_replaced(l);
 	free(copies.buf);
 	return r ?: take_vm_result(l, load_vm_prepare(&l->vm_files));
 }
@@ -339,6 +402,8 @@ static int take_optional(void *ctx, const char *name)
 
 	if (!strcmp(name, SAVED_DIR_LIST))
 		return saved_dir_load(&l->dir, &l->saved);
+	if (!strcmp(name, SAVED_POINTS))
+		return saved_read(&l->saved, name, &l->points.buf, &l->points.len);
 	if (!strcmp(name, SAVED_BACKING))
 		return saved_read(&l->saved, name, &l->backing.buf, &l->backing.len);
 	return strcmp(name, SAVED_OFFERS) ? 0 : saved_read(&l->saved, name, &l->offers.buf, &l->offers.len);
@@ -419,6 +484,7 @@ static void read_directory(uv_work_t *w)
 	uint32_t node, user;
 	int r;
 
+	l->reader = reader;
 	snprintf(tls, sizeof(tls), "%s/tls", l->svc->conf.state_dir);
 	r = saved_open(l->req->dir, &reader, tls, &l->saved, &head, &node, key);
 	if (!r)

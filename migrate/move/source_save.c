@@ -20,7 +20,10 @@
 #include "common/dir.h"
 #include "common/escape.h"
 #include "common/log.h"
+#include "common/nsec.h"
 #include "common/proc.h"
+#include "migrate/move/author.h"
+#include "migrate/move/load_files.h"
 #include "migrate/plan/files.h"
 #include "migrate/plan/replaced.h"
 #include "migrate/process/cgroup.h"
@@ -39,7 +42,7 @@
 
 /* A file that the tree has open for writing. */
 struct copy {
-	uint64_t ino;
+	uint64_t ino, size, mtime, flags; /* see SAVED_POINTS */
 	char *path;
 	char name[16]; /* in the directory */
 	int fd; /* of a large one, until it is copied or has a snapshot */
@@ -57,6 +60,7 @@ struct source_save {
 	struct wire_writer backing; /* SAVED_BACKING */
 	struct copy files[COPIES_MAX];
 	size_t nr;
+	uint32_t author;
 	bool has_snapshots; /* the cluster's level allows them */
 	struct temp_snapshot *snapshots;
 	char *dir_path; /* of --files, or NULL */
@@ -294,15 +298,20 @@ static int begin_copy(struct source_save *sv, const struct held *h, int fd)
 	const size_t name_len = sv->saved.is_vm ? replaced_name_len(h->link) : strlen(h->link); /* as in plan_vm.c */
 	struct copy *c = &sv->files[sv->nr];
 	struct stat st;
+	int r;
 
 	*c = (struct copy){ .ino = h->ino, .path = strndup(h->link, name_len), .fd = -1 };
 	snprintf(c->name, sizeof(c->name), "files.%zu", sv->nr++);
-	if (!c->path || fstat(fd, &st))
-		return -errno;
+	author_adopt(fd, sv->author);
+	r = c->path ? write_back(fd) : -ENOMEM;
+	if (r || fstat(fd, &st))
+		return r ?: -errno;
+	c->size = (uint64_t)st.st_size;
+	c->mtime = nsec_of(st.st_mtim);
 	if (!sv->has_snapshots || st.st_size <= AT_ONCE_MAX)
 		return saved_put(&sv->saved, c->name, fd);
 	c->fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
-	return c->fd < 0 ? -errno : write_back(fd);
+	return c->fd < 0 ? -errno : 0;
 }
 
 /* A snapshot is read by name, and with the rights of the checkpoint's owner. */
@@ -376,11 +385,12 @@ static int copy_written(void *ctx, const struct held *h)
 	}
 	if (!written || !S_ISREG(h->mode) || !h->nlink || !plan_devs_has(&sv->cfs, h->dev))
 		return 0;
-	if (is_copied(sv, h->ino))
-		return 0;
-	r = sv->nr < COPIES_MAX ? copy_file(sv, h) : -E2BIG;
+	r = is_copied(sv, h->ino) ? 0 : sv->nr < COPIES_MAX ? copy_file(sv, h) : -E2BIG;
 	if (r)
 		refuse_for(sv, r, h->link, why_not_copied(r));
+	for (struct copy *c = sv->files; c < sv->files + sv->nr; c++)
+		if (c->ino == h->ino)
+			c->flags |= ((h->flags & O_ACCMODE) == O_RDWR ? POINT_READS : 0) | (h->flags & O_APPEND ? 0 : POINT_SEEKS);
 	return r;
 }
 
@@ -437,6 +447,7 @@ static void copy_files(uv_work_t *w)
 
 	if (refuse_foreign(s, true))
 		return;
+	sv->author = reset_load_author(s->images_path);
 	for (size_t i = 0; i < s->tree.nr && !sv->error; i++)
 		if (held_fds(s->tree.procs[i].pid, copy_written, sv) == 0)
 			held_maps(s->tree.procs[i].pid, copy_written, sv);
@@ -525,11 +536,13 @@ static int finish_copies(struct source_save *sv)
 
 static int list_copies(struct source_save *sv)
 {
+	__attribute__((cleanup(wire_writer_release))) struct wire_writer points = { 0 };
 	int r = 0;
 
-	for (size_t i = 0; !r && i < sv->nr; i++)
-		r = saved_list_file(&sv->saved, sv->files[i].name);
-	return r;
+	for (const struct copy *c = sv->files; !r && c < sv->files + sv->nr; c++)
+		r = saved_list_file(&sv->saved, c->name) ?: wire_put_u64(&points, &c->size) ?: wire_put_u64(&points, &c->mtime) ?:
+		    wire_put_u64(&points, &c->flags);
+	return r || !points.len ? r : saved_add(&sv->saved, SAVED_POINTS, points.buf, points.len);
 }
 
 /* What the target of a move is told. */

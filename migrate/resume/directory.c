@@ -74,11 +74,6 @@ int resume_dir_commit(const struct resume_dir *d, struct timespec begun, bool is
 	return 0;
 }
 
-bool resume_dir_take_clean_end(const struct resume_dir *d)
-{
-	return !unlinkat(d->fd, "clean-end", 0);
-}
-
 void resume_dir_mark_lost_step(const struct resume_dir *d)
 {
 	mknodat(d->fd, "lost-step", S_IFREG | 0600, 0);

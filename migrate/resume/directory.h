@@ -8,6 +8,8 @@
 #include <stddef.h>
 #include <time.h>
 
+#include "wire/codec.h"
+
 enum { RESUME_HEARTBEAT_MS = 5000 };
 #define RESUME_LOCK_FILE "cfs-resume.lock"
 #define RESUME_DIR_PREFIX "cfs-resume-" /* of the default names */
@@ -18,6 +20,7 @@ struct resume_dir {
 	bool was_used; /* by an earlier run of the same command */
 	size_t shared_len; /* Its siblings' names begin with so much of its own. 0: it has none. */
 	time_t last_write; /* The run before this one has written nothing later. */
+	struct wire_writer open_files; /* of open_files_describe() */
 };
 
 /*
@@ -38,8 +41,6 @@ void resume_dir_discard_partial(const struct resume_dir *d);
 /* That one, which was BEGUN then, replaces the older. IS_LAST: the job ended with it. 0 or -errno.
  */
 int resume_dir_commit(const struct resume_dir *d, struct timespec begun, bool is_last);
-/* True, once, if the run before this one did nothing after its checkpoint. */
-bool resume_dir_take_clean_end(const struct resume_dir *d);
 /* The script may have run on without a step's result, so no run may continue it. */
 void resume_dir_mark_lost_step(const struct resume_dir *d);
 bool resume_dir_has_lost_step(const struct resume_dir *d);

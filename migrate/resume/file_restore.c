@@ -13,10 +13,11 @@
 #include "common/file.h"
 #include "common/nsec.h"
 #include "common/text_file.h"
-#include "migrate/dump/replace.h"
+#include "migrate/dump/reset.h"
+#include "migrate/resume/later_undo.h"
 
 /* Results that are no failure of a call. */
-enum { CHANGED = -EILSEQ, TAKEN = -ETXTBSY, NO_COPY = -ENODATA };
+enum { CHANGED = -EILSEQ, TAKEN = -ETXTBSY, NO_COPY = -ENODATA, STOPPED = -ECANCELED };
 
 struct restoring {
 	struct file_watch *watch;
@@ -26,9 +27,8 @@ struct restoring {
 	struct wire_writer substitutes;
 	bool is_trial; /* It only looks for a reason to stop. */
 	const char *path; /* at hand */
-	const char *first_kept, *first_outdated;
-	unsigned nr_kept;
-	char kept_dir[PATH_MAX + 32];
+	const char *first_outdated;
+	struct reset_keeper keeper;
 };
 
 /* ---- comparing ---- */
@@ -74,37 +74,15 @@ static const struct job_file *made_earlier(const struct restoring *s, const stru
 
 /* ---- putting back ---- */
 
-static int find_kept_path(struct restoring *s, const struct wire_pfile *now,
-			  char ret_path[PATH_MAX])
-{
-	if (!s->nr_kept++) {
-		s->first_kept = now->path;
-		snprintf(s->kept_dir, sizeof(s->kept_dir), "%s.newer-XXXXXX", s->watch->dir->path);
-		if (!mkdtemp(s->kept_dir))
-			return -errno;
-	}
-	job_file_make_parents(path_join_into(ret_path, s->kept_dir, now->path + 1));
-	return 0;
-}
-
 /* Copies a file that is about to be replaced or removed. */
 static int keep(struct restoring *s, const struct wire_pfile *now)
 {
-	_cleanup_close_ int file = -1, copy = -1;
-	char path[PATH_MAX];
-	int r;
+	_cleanup_close_ int file = -1;
 
 	if (!S_ISREG(now->mode) || !now->size)
 		return 0;
-	r = find_kept_path(s, now, path);
-	if (r)
-		return r;
 	file = open(now->path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-	return file < 0 ? -errno :
-			  replace_keep(file, 0,
-				       (struct kept_copy){ AT_FDCWD, path,
-							   PATH_JOIN(s->kept_dir, ".partial") },
-				       &copy);
+	return file < 0 ? -errno : reset_keep(&s->keeper, now->path, file, 0);
 }
 
 /* Frees a name in the cluster, and keeps what it leads to. */
@@ -116,7 +94,7 @@ static int set_aside(struct restoring *s, const struct wire_pfile *now)
 	if (!now->mode || (S_ISREG(now->mode) && !now->size && !unlink(now->path)) ||
 	    (S_ISDIR(now->mode) && !rmdir(now->path)))
 		return 0;
-	r = find_kept_path(s, now, path);
+	r = reset_kept_path(&s->keeper, now->path, path);
 	if (r || !rename(now->path, path))
 		return r;
 	if (S_ISDIR(now->mode))
@@ -226,7 +204,7 @@ static int restore_held(struct restoring *s, const struct job_file *f, const str
 static int restore_written(struct restoring *s, const struct job_file *f,
 			   const struct wire_pfile *now)
 {
-	const bool is_by_others = now->mode && s->conf->script_began_ns &&
+	const bool is_by_others = now->mode &&
 				  !job_file_is_from_script(now, s->conf->script_began_ns);
 	int r;
 
@@ -271,7 +249,7 @@ static int check_closed(struct restoring *s, const struct job_file *f, const str
 		return s->is_trial ? 0 : set_aside(s, now);
 	if (!f->saved.mode)
 		return forbid(s, f, REPORT_READ | REPORT_HELD);
-	/* The job may have done that itself, after its checkpoint (closed_files.h). */
+	/* The job may have done that itself, after its checkpoint (later_undo.h). */
 	if (!s->conf->ended_cleanly && !by_script && f->flags & FILE_OWN && now->mode &&
 	    nsec_to_timespec(now->ctime).tv_sec <= s->watch->dir->last_write)
 		return 0;
@@ -456,24 +434,26 @@ static int for_each(struct restoring *s, const struct file_table *t, uint32_t lo
 	return 0;
 }
 
-/* The directory's date stays that of the checkpoint. */
-static int store_substitutes(const struct restoring *s)
+/* The directory keeps the date of the checkpoint, which ST has. */
+static int store_lists(const struct restoring *s, const struct stat *st)
 {
-	struct stat st;
-	int r;
+	const int r = later_log_open(&s->watch->later, s->checkpoint) ?:
+			      file_replace(s->checkpoint, FILE_REPORT_SUBSTITUTES,
+					   s->substitutes.buf, s->substitutes.len, 0600);
 
-	if (stat(s->checkpoint, &st))
-		return -errno;
-	r = file_replace(s->checkpoint, FILE_REPORT_SUBSTITUTES, s->substitutes.buf,
-			 s->substitutes.len, 0600);
-	utimensat(AT_FDCWD, s->checkpoint, (struct timespec[]){ st.st_atim, st.st_mtim }, 0);
+	utimensat(AT_FDCWD, s->checkpoint, (struct timespec[]){ st->st_atim, st->st_mtim }, 0);
 	return r;
 }
 
 static int restore_all(struct restoring *s)
 {
-	int r = 0;
+	struct stat st;
+	int r = stat(s->checkpoint, &st) ? -errno : 0;
 
+	if (r)
+		return r;
+	if (!s->conf->ended_cleanly && !later_undo(s->checkpoint, &s->saved, s->conf))
+		return STOPPED;
 	if (!access(PATH_JOIN(s->checkpoint, FILE_REPORT_LOCAL), F_OK)) {
 		/* A crash can cut off its last row. */
 		file_table_load(&s->journal, s->watch->dir->path, s->watch->journal);
@@ -491,7 +471,7 @@ static int restore_all(struct restoring *s)
 	file_table_sort(&s->saved, true);
 	r = r ?: for_each(s, &s->saved, FILE_LOCAL, close_directory);
 	file_watch_flush(s->watch, !r);
-	return r ?: store_substitutes(s);
+	return r ?: store_lists(s, &st);
 }
 
 void file_restore_explain_change(const char *path)
@@ -503,10 +483,11 @@ void file_restore_explain_change(const char *path)
 
 static void explain(const struct restoring *s, int result)
 {
-	if (s->nr_kept)
+	if (s->keeper.nr)
 		print_error("cfs run: warning: the restart has undone later changes to %s%s: if "
 			    "you need them, take them from %s\n",
-			    s->first_kept, s->nr_kept > 1 ? " and other files" : "", s->kept_dir);
+			    s->keeper.first, s->keeper.nr > 1 ? " and other files" : "",
+			    s->keeper.dir);
 	if (!result && s->first_outdated)
 		print_error("cfs run: warning: %s has changed since the job read it, so the job "
 			    "stops if it uses that file again: to start over, remove %s\n",
@@ -533,8 +514,9 @@ bool file_restore(struct file_watch *w, const char *checkpoint,
 	/* An older version has made this checkpoint. */
 	if (access(PATH_JOIN(s.checkpoint, FILE_REPORT_HELD), F_OK) && errno == ENOENT)
 		return true;
+	snprintf(s.keeper.dir, sizeof(s.keeper.dir), "%s.newer-XXXXXX", w->dir->path);
 	r = file_table_load(&s.saved, s.checkpoint, FILE_LIST) ?: restore_all(&s);
-	explain(&s, r);
+	explain(&s, r == STOPPED ? 0 : r);
 	wire_writer_release(&s.substitutes);
 	file_table_release(&s.journal);
 	file_table_release(&s.saved);

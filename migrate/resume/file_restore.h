@@ -12,7 +12,10 @@ struct file_restore_conf {
 	bool ended_cleanly; /* The job did nothing after its checkpoint. */
 	bool checks_closed; /* files of the cluster */
 	bool is_other_job; /* than the Slurm job that was saved */
-	uint64_t script_began_ns; /* as in struct file_save_conf */
+	bool accepts_changes;
+	/* These are as in struct file_save_conf. */
+	uint64_t script_began_ns;
+	const char *excluded;
 };
 
 /* False after saying why the job must not continue. */

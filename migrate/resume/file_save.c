@@ -185,14 +185,17 @@ static int measure_local(struct saving *s, char ret_problem[FILE_PROBLEM_MAX])
 
 /* ---- contents ---- */
 
-static bool wants_copy(struct saving *s, const struct job_file *row)
+/* A whole script needs only copies for later_undo(), so of files that it still works on. */
+static bool wants_copy(struct saving *s, const struct job_file *old, const struct job_file *row)
 {
 	if (row->flags & FILE_LOCAL)
 		return row->flags & FILE_OWN || spend(&s->local, space_of(&row->saved));
 	if (row->flags & REPORT_HELD)
 		return spend(&s->held, row->saved.size);
-	return row->flags & FILE_OWN && !s->conf->is_whole_script &&
-	       spend(&s->written, row->saved.size);
+	if (s->conf->is_whole_script &&
+	    (row->saved.size > FILE_SMALL_MAX || row->saved.ctime == old->saved.ctime))
+		return false;
+	return row->flags & FILE_OWN && spend(&s->written, row->saved.size);
 }
 
 /* Dates say nothing about another node's file, or about one that the script makes in each run. */
@@ -259,7 +262,7 @@ static int find_first_name(struct saving *s, struct wire_pfile *v)
 static int save_contents(struct saving *s, const struct job_file *old, struct job_file *row,
 			 struct wire_writer *xattrs)
 {
-	const bool has_copy = wants_copy(s, row);
+	const bool has_copy = wants_copy(s, old, row);
 	_cleanup_close_ int file = -1;
 
 	row->saved.sum = old->saved.sum;
@@ -346,6 +349,7 @@ static int save_all(struct saving *s, char ret_problem[FILE_PROBLEM_MAX])
 	     mknod(PATH_JOIN(s->new, FILE_REPORT_NEEDS_SUPERVISOR), S_IFREG | 0600, 0)))
 		return -errno;
 	return file_replace(s->new, FILE_LIST, s->list.buf, s->list.len, 0600) ?:
+		       later_log_open(&s->watch->later, s->new)		       ?:
 		       file_watch_flush(s->watch, true);
 }
 

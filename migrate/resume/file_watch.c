@@ -155,6 +155,15 @@ static void take_cluster_name(struct file_watch *w, const struct file_report *r)
 		note(w, r->path, r->flags & ~(uint32_t)REPORT_BY_MOUNT);
 }
 
+static void take_from_mount(struct file_watch *w, const struct file_report *r)
+{
+	const uint32_t flags = r->flags & ~(uint32_t)(REPORT_OPENED | REPORT_APPENDS);
+
+	later_log_note(&w->later, r);
+	if (flags & REPORT_BY_MOUNT)
+		take_cluster_name(w, &(struct file_report){ flags, r->id, r->path });
+}
+
 static void take_name(struct file_watch *w, const struct file_report *r)
 {
 	struct job_file *f = file_table_find(&w->used, r->path);
@@ -212,8 +221,8 @@ static void take_report(struct file_watch *w, const struct file_report *r)
 		w->error = file_table_add(&w->unwatched_mounts, r->path) ? w->error : -ENOMEM;
 	else if (*r->path != '/' || path_is_within(r->path, w->dir->path) || is_of_criu(r->path))
 		return;
-	else if (r->flags & REPORT_BY_MOUNT)
-		take_cluster_name(w, r);
+	else if (r->flags & (REPORT_BY_MOUNT | REPORT_OPENED))
+		take_from_mount(w, r);
 	else if (r->flags & (REPORT_READ | REPORT_WRITTEN | REPORT_HELD))
 		take_use(w, r);
 	else
@@ -246,6 +255,7 @@ bool file_watch_read(struct file_watch *w, bool *ret_saves_local)
 		w->input.len = (size_t)(rd.end - rd.p);
 		memmove(w->input.buf, rd.p, w->input.len);
 	}
+	later_log_flush(&w->later);
 	if (monotonic_ms() >= w->journal_ms + JOURNAL_MS)
 		file_watch_flush(w, false);
 	return is_stopped;

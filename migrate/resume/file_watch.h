@@ -4,7 +4,7 @@
 #define CFS_MIGRATE_RESUME_FILE_WATCH_H
 
 #include "migrate/resume/directory.h"
-#include "migrate/resume/file_table.h"
+#include "migrate/resume/later_log.h"
 
 struct file_watch {
 	const struct resume_dir *dir;
@@ -24,6 +24,7 @@ struct file_watch {
 	char journal[96];
 	struct wire_writer journal_news;
 	uint64_t journal_ms;
+	struct later_log later;
 };
 
 /* Returns the socket for the job's stub (FILE_REPORT_FD), or -errno. */

@@ -22,8 +22,6 @@
 #include "migrate/client/order.h"
 #include "migrate/client/run_spec.h"
 #include "migrate/job/spec.h"
-#include "migrate/resume/closed_files.h"
-#include "migrate/resume/open_files.h"
 
 enum { INPUT_NOTICE_MS = 3000, SAVE_TRIES = 8, SAVE_AGAIN_US = 500000 };
 
@@ -168,21 +166,17 @@ static int become_stub(const struct resume_options *o, const struct resume_dir *
 					 .show_pid = o->show_pid,
 					 .started = tell_start,
 					 .ctx = &started };
-	const bool ended_cleanly = resume_dir_take_clean_end(d);
-	static struct wire_writer kept;
 	int r = offer_lock(d);
 
-	if (!r)
-		r = checkpoint ? open_files_prepare(d, checkpoint, ended_cleanly, &kept) :
-				 describe(&spec, o->command, d);
+	unlinkat(d->fd, "clean-end", 0);
+	if (!r && !checkpoint)
+		r = describe(&spec, o->command, d);
 	if (r) {
 		print_error("cfs run: cannot prepare the job's files in %s: %s\n", d->path,
 			    strerror(-r));
 		return EXIT_LOST;
 	}
-	if (checkpoint && !ended_cleanly && !o->files)
-		closed_files_warn_later(d, checkpoint);
-	load.kept = wire_blob_of(&kept);
+	load.kept = wire_blob_of(&d->open_files);
 	return order_job(&conf);
 }
 

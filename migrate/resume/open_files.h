@@ -1,24 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * A restart puts back the files that the job had open for writing. Other programs may append to
- * such a file too, and must not lose their lines.
+ * cfs-migrated resets the files that the job had open for writing. This tells it what only the
+ * supervisor knows about them.
  */
 #ifndef CFS_MIGRATE_RESUME_OPEN_FILES_H
 #define CFS_MIGRATE_RESUME_OPEN_FILES_H
 
-#include "migrate/resume/directory.h"
-#include "wire/codec.h"
+#include "migrate/resume/file_restore.h"
 
-/*
- * Fills KEPT for job_load with the files that can stay as they are. Where the restart cuts off an
- * end of unknown origin, this keeps a copy. ENDED_CLEANLY: the job wrote nothing after CHECKPOINT.
- * 0 or -errno.
- */
-int open_files_prepare(const struct resume_dir *d, const char *checkpoint, bool ended_cleanly,
-		       struct wire_writer *kept);
-/* Adds the files that a restart from that checkpoint puts back, each as le64. */
-void open_files_list(const char *checkpoint_path, struct wire_writer *inodes);
-/* When the job is over: removes the copies that it has written again, and warns of the others. */
-void open_files_check_cuts(const struct resume_dir *d);
+/* Fills KEPT for job_load. 0 or -errno. */
+int open_files_describe(const struct resume_dir *d, const char *checkpoint,
+			const struct file_restore_conf *conf, struct wire_writer *kept);
 
 #endif

@@ -19,7 +19,6 @@
 #include "common/escape.h"
 #include "common/text_file.h"
 #include "migrate/deputy/order.h"
-#include "migrate/resume/closed_files.h"
 #include "migrate/resume/identity.h"
 #include "migrate/resume/launch.h"
 #include "migrate/resume/open_files.h"
@@ -426,7 +425,6 @@ static void remove_directory(struct run *r, bool has_succeeded)
 	const bool waits = has_succeeded && (siblings_awaits_extra_run(&r->dir) ||
 					     siblings_count_unfinished(&r->dir, &r->slurm) > 1);
 
-	open_files_check_cuts(&r->dir);
 	if (!waits || fsync(r->outputs[0].spool) || fsync(r->outputs[1].spool) ||
 	    siblings_mark_finished(&r->dir, &r->slurm))
 		resume_dir_remove(&r->dir);
@@ -457,6 +455,8 @@ static int finish(struct run *r)
 	}
 	if ((was_killed || !r->has_run) && resume_dir_checkpoint(&r->dir)) {
 		tell_of_checkpoint(r);
+		if (!r->has_run)
+			end_script(r);
 		return status;
 	}
 	is_delivered = script_dirs_deliver(&r->watch, script_began_ns(r));
@@ -647,8 +647,11 @@ static bool restore_files(struct run *r)
 		.ended_cleanly = !faccessat(r->dir.fd, "clean-end", F_OK, 0),
 		.checks_closed = !r->options->accepts_changes && (is_other_job || !r->script_word),
 		.is_other_job = is_other_job,
+		.accepts_changes = r->options->accepts_changes,
 		.script_began_ns = script_began_ns(r),
+		.excluded = r->files,
 	};
+	int error;
 
 	if (checkpoint && conf.checks_closed && r->script_word &&
 	    !batch_is_same(&r->dir, *r->script_word)) {
@@ -662,8 +665,14 @@ static bool restore_files(struct run *r)
 		return false;
 	}
 	r->watch.ignores_cluster_names = r->script_word;
-	return !checkpoint || (script_dirs_provide(&r->dir, conf.script_began_ns) &&
-			       file_restore(&r->watch, checkpoint, &conf));
+	if (!checkpoint)
+		return true;
+	error = open_files_describe(&r->dir, checkpoint, &conf, &r->dir.open_files);
+	if (error)
+		print_error("cfs run: cannot read the checkpoint in %s: %s\n", r->dir.path,
+			    strerror(-error));
+	return !error && script_dirs_provide(&r->dir, conf.script_began_ns) &&
+	       file_restore(&r->watch, checkpoint, &conf);
 }
 
 /* A command that has finished in an earlier run only delivers its output. */
@@ -694,7 +703,6 @@ static int start(struct run *r, int reports)
 	error = r->is_fresh ? script_dirs_note(&r->dir, script_began_ns(r)) : 0;
 	if (error)
 		return error;
-	closed_files_note_outputs(&r->dir, &r->slurm);
 	if (*r->slurm.id)
 		warn_of_rerun(r);
 	for (size_t i = 0; i < 2; i++)

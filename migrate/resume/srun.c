@@ -11,7 +11,7 @@
 #include "common/dir.h"
 #include "common/text_file.h"
 
-bool srun_is_own(pid_t pid)
+static bool srun_is_own(pid_t pid)
 {
 	char name[32], variable[64];
 

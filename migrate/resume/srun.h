@@ -8,8 +8,6 @@
 
 #include "migrate/resume/slurm.h"
 
-/* Is PID an srun of the job that this process belongs to? */
-bool srun_is_own(pid_t pid);
 /*
  * May srun put a task's standard output (if OUT) or error (if ERR) behind that of earlier runs?
  * Only tasks on srun's node can tell. Elsewhere the first task assumes so.

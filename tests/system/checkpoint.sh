@@ -64,10 +64,12 @@ on node1 sh -c 'echo other >/cluster/w/big'
 
 step "it comes back on another node, with its files as they were"
 on node1 rm /cluster/w/log
-on node3 cfs restart --node node2 /cluster/saved/first >/dev/null &
+must_fail "/cluster/w/big: another program has changed this file" on node3 cfs restart --node node2 /cluster/saved/first
+on node3 cfs restart --force --node node2 /cluster/saved/first >/dev/null &
 restart=$!
 eventually 10 "it goes on" has_more
 on node1 cmp /cluster/w/big /cluster/w/same || fail "the large file is not what it was"
+must_be "the other program's contents" "$(on node1 sh -c 'cat /cluster/saved/first.newer-*/cluster/w/big')" other
 on node1 touch /cluster/w/stop
 status=0
 wait $restart || status=$?

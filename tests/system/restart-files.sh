@@ -21,19 +21,21 @@ save() # BEFORE AFTER OTHER OPTIONS
 lab up 2
 on node1 install -d -o 1234 /cluster/w
 
-step "a restart is killed at four steps for a file of --files, and at two for an open file"
+step "a restart is killed at four steps for a file of --files, and at four for an open file"
 save 'mkdir d; echo saved >d/closed; exec 3>open; echo saved >&3' 'cat d/closed >&3' : '--files d'
-states=('newer, newer,' 'newer, newer, newer' ', newer, newer' 'saved, newer, newer' 'saved, , newer' 'saved, saved, newer')
-for nr in {1..6}; do
-	user 'rm -rf d/.newer*; echo newer | tee open >d/closed'
+states=('newer, newer,' 'newer, newer, newer' ', newer, newer' 'saved, newer, newer' 'saved, newer, newer'
+	'saved, newer, newer' 'saved, , newer' 'saved, saved, newer')
+for nr in {1..8}; do
+	user 'rm -rf d/.newer* saved.newer*; echo newer | tee open >d/closed'
 	arm node1 "restart_file:kill:$nr"
 	await_daemon
-	! user 'cfs restart saved' || fail "step $nr has not killed the restart"
+	! user 'cfs restart --force saved' || fail "step $nr has not killed the restart"
 	must_be "the closed file, the open file and the copy after step $nr" \
 		"$(user 'echo $(<d/closed), $(<open), $(cat d/.newer*/closed)')" "${states[nr - 1]}"
 	await_daemon
-	user 'cfs restart saved'
+	user 'cfs restart --force saved'
 	must_be "the result and the first copy" "$(user 'cat open d/.newer*/closed | sed -n 1,3p | xargs')" "saved saved newer"
+	must_be "the copies of the open file" "$(user 'sort -u saved.newer*/cluster/w/open')" newer
 done
 
 step "a file with the saved contents only gets its attributes back"
@@ -43,13 +45,13 @@ for change in : 'chmod 0 d/closed' 'cp d/closed new; mv new d/closed'; do
 	must_be "the attributes" "$(user 'stat -c "%a %y" d/closed')" "$attributes"
 done
 
-step "cfs run --resume is killed at each step of cutting another program's line off a file"
-job="cfs run --resume=run sh -c 'exec 3>>log; echo first >&3; echo runs; until [ -e go ]; do sleep 1; done; echo last >&3' >out"
+step "cfs run --resume is killed at each step of cutting the job's line off an open and a closed file"
+job="cfs run --resume=run sh -c 'exec 3>>log; echo runs; until [ -e more ]; do sleep 0.2; done; echo own >&3; echo own >>shut
+	until [ -e go ]; do sleep 0.2; done; echo last >&3' >out"
 for victim in command:1 command:2 daemon:1 daemon:2; do
 	fault=restart_file:kill:${victim#*:}
-	# Without clean-end, and with an old date, the line could be the job's own.
-	user "rm -rf run log go out; $job & until [ -s out ]; do sleep 0.1; done; kill \$!; wait
-		rm run/clean-end; echo other >>log; touch -d '1 minute ago' log; touch go"
+	user "rm -rf run more go out; echo other | tee log >shut; $job & until [ -s out ]; do sleep 0.1; done; kill \$!; wait
+		touch more; $job & until grep -q own shut; do sleep 0.1; done; sleep 1; kill -KILL \$!; wait; touch go"
 	if [[ $victim == daemon:* ]]; then
 		arm node1 "$fault"
 		await_daemon
@@ -58,7 +60,7 @@ for victim in command:1 command:2 daemon:1 daemon:2; do
 	! user "CFS_FAULT=$fault $job" || fail "$victim has not killed the restart"
 	await_daemon
 	user "$job"
-	must_be "the file and its cut end after $victim" "$(user 'cat log run/cut/*/bytes | uniq | xargs')" "first last other"
+	must_be "the files after $victim" "$(user 'cat log shut | xargs')" "other own last other own"
 done
 
 step "a restart brings back no removed file of another program, and loses none of its own"

@@ -71,13 +71,15 @@ for change in 'cp -p job new; mv new job; cp -p shell new; mv new shell' 'echo e
 	has_said "*0 program script"
 done
 
-step "a file that the job has written is put back, and the later contents are kept"
+step "a file that the job has written is put back, but not over another program's contents"
 new_job <<<'echo 55 >next; sleep 1; mv next state; echo own >>all; pause one; cat state all'
 save_at node1 one
 user node1 'echo 0 >state; echo other >>all'
 finish node2
-has_said "*undone later changes to /cluster/w/state*0 55 own other"
-must_be "the kept copy" "$(user node1 'cat saved.newer-*/cluster/w/state')" 0
+has_said "*is stopped, because /cluster/w/state has changed*125*"
+must_be "the other program's contents" "$(user node1 'cat state; rm state')" 0
+finish node2
+has_said "0 55 own other"
 
 step "so are its directories, links and renamed files in the cluster"
 user node1 'echo kept >unread; echo first | tee linked >other'
@@ -86,7 +88,10 @@ new_job <<<'mkdir -p made/{empty,new}; echo 1 >made/new/f; mv made/new made/fina
 save_at node1 one
 user node1 'rm -r made; mkdir made; ln -s nowhere made/last; echo second >other; ln -f other hard'
 finish node2
-has_said "*undone later changes*0 1 kept first second"
+has_said "*is stopped, because /cluster/w/hard has changed*125*"
+user node1 'rm hard made/last'
+finish node2
+has_said "0 1 kept first second"
 
 step "after a crash too, a file that has been removed is put back"
 new_job <<<'echo 1 >results; truncate -s 1G large; pause one; rm -f large; pause two; cat results'

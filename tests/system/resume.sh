@@ -34,13 +34,12 @@ must_equal_twin a out open closed
 
 end_if_short
 
-step "a job that is killed continues from its last checkpoint, and warns of closed files"
-job="--resume=saved --every 1s python3 sim b 60 >>b.out"
+step "a job that is killed continues from its last checkpoint, and repeats nothing in closed files"
+job="--resume=saved --every 1s python3 sim b 60 closes >>b.out"
 must_be "the status" "$(interrupt node1 "$job" 'test -s b.starts -a saved/checkpoint -nt b.starts && sleep 0.5 && touch later' KILL)" 137
 eventually 10 "no process is left" is_gone node1
-said=$(user node2 "rm b.hold; cfs run 2>&1 $job")
-[[ $said == *"has changed since the checkpoint"* ]] || fail "it said: $said"
-must_equal_twin b out open
+must_be "what it says" "$(user node2 "rm b.hold; cfs run 2>&1 $job")" ""
+must_equal_twin b out open closed
 
 step "a job that is killed before its first checkpoint says that it starts over"
 job="--resume=saved --every 1h sh -c 'echo runs; until [ -e early ]; do sleep 0.1; done' >early.out"
@@ -86,18 +85,18 @@ for ending in true "mv all renamed"; do
 	must_be "the status" "$(interrupt node2 "$job" 'test -s all.out' KILL)" 137
 	eventually 10 "no process is left" is_gone node2
 	must_be "the file" "$(user node1 'xargs <all')" "first other"
-	said=$(user node1 "touch last; cfs run 2>&1 $job; cat saved/cut/*/bytes; rm -rf saved last all all.out")
-	[[ $said == *"find their lines in"*other ]] || fail "it said: $said"
+	said=$(user node1 "touch last; cfs run 2>&1 $job; cat all renamed 2>/dev/null | xargs; rm -f last all all.out")
+	must_be "its messages and the file" "$said" "first other last"
 done
 
-step "a file that another program appends to later stays, with a warning of the line that it gets twice"
+step "a file that another program appends to later stays, and stops a job that would repeat its line"
 job="--resume=saved --every 1h sh -c 'exec 3>>both; echo runs; until [ -e write ]; do sleep 0.1; done; echo own >&3
 	until [ -e leave ]; do sleep 0.1; done' >both.out"
 must_be "the status" "$(interrupt node1 "$job" 'test -s both.out' TERM)" 143
 must_be "the status" "$(interrupt node1 "$job" 'touch write; test -s both' KILL)" 137
 eventually 10 "no process is left" is_gone node1
-said=$(user node1 "echo other >>both; touch -d '1 hour' both leave; cfs run 2>&1 $job; xargs <both")
-[[ $said == *"lines of this job twice"*"own other own" ]] || fail "it said: $said"
+must_fail "/cluster/w/both: another program has changed this file" user node1 "echo other >>both; touch leave; cfs run $job"
+must_be "the file" "$(user node1 "xargs <both; cfs run --with-changes $job; xargs <both")" $'own other\nown other own'
 
 step "a checkpoint has the job's own files in /tmp, and no others"
 job="--resume=saved sh -c 'mkdir /tmp/own; yes | head -c 70M >/tmp/own/f; echo runs; until [ -e tmp ]; do sleep 0.1; done

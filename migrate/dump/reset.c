@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/dump/reset.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+
+#include "cluster/local/authors.h"
+#include "common/bytes.h"
+#include "common/cleanup.h"
+#include "common/escape.h"
+#include "common/file.h"
+#include "common/nsec.h"
+#include "common/text_file.h"
+#include "migrate/dump/replace.h"
+
+/* ---- who has written ---- */
+
+uint32_t reset_load_author(const char *dir)
+{
+	_cleanup_free_ char *bytes = NULL;
+	size_t len;
+
+	return file_load(dir, RESET_AUTHOR_IMAGE, 64, &bytes, &len) || len < sizeof(uint32_t) ?
+		       AUTHOR_NONE :
+		       get_le32(bytes);
+}
+
+static enum reset_history judge(const struct authorship *a, const struct reset_point *then,
+				const struct reset_point *now)
+{
+	const bool is_job_last = a->author == then->author && a->mtime == now->mtime;
+	const bool may_be_job = a->author == then->author || a->author == AUTHOR_UNKNOWN;
+	/* A restart can have put the file back into another inode. */
+	const bool covers_all = now->ino == then->ino ? a->old_mtime <= then->mtime :
+							a->old_mtime == then->mtime;
+
+	if (is_job_last && covers_all)
+		return a->rewritten <= then->mtime && now->size >= then->size ?
+			       HISTORY_JOB_APPENDED :
+			       HISTORY_JOB_REWROTE;
+	/* The job has emptied the file, or made a new one. So all that it has now is the job's. */
+	if (is_job_last && then->ino && !a->old_size &&
+	    (a->rewritten || (now->ino != then->ino && !a->earlier_mtime)))
+		return HISTORY_JOB_REWROTE;
+	if (a->earlier_mtime > then->mtime)
+		return HISTORY_MIXED;
+	if (is_job_last && !a->rewritten && a->began > then->mtime)
+		return HISTORY_OTHERS_THEN_JOB;
+	return may_be_job && a->mtime > then->mtime ? HISTORY_MIXED : HISTORY_OTHERS;
+}
+
+enum reset_history reset_examine(int file, const struct reset_point *then,
+				 struct reset_point *ret_base)
+{
+	uint8_t bytes[AUTHORSHIP_LEN] = { 0 };
+	enum reset_history history;
+	struct reset_point now;
+	struct authorship a;
+	struct stat st;
+
+	*ret_base = *then;
+	if (fstat(file, &st))
+		return HISTORY_MIXED;
+	now = (struct reset_point){ 0, st.st_ino, (uint64_t)st.st_size, nsec_of(st.st_mtim) };
+	if (now.size == then->size && now.mtime == then->mtime)
+		return HISTORY_UNCHANGED;
+	if (then->author == AUTHOR_NONE)
+		return HISTORY_UNKNOWN;
+	if (fgetxattr(file, AUTHORSHIP_XATTR, bytes, sizeof(bytes)) < 0 && errno != ENODATA)
+		return HISTORY_MIXED;
+	a = authorship_decode(bytes);
+	history = judge(&a, then, &now);
+	if (history == HISTORY_OTHERS_THEN_JOB)
+		*ret_base = (struct reset_point){ .size = a.old_size, .mtime = a.old_mtime };
+	return history;
+}
+
+/* ---- keeping and resetting ---- */
+
+struct keeping {
+	struct reset_keeper *keeper;
+	const char *path;
+	char *kept_path;
+};
+
+static int make_way(void *ctx)
+{
+	const struct keeping *k = ctx;
+	const size_t len = strlen(k->keeper->dir);
+
+	if (!k->keeper->nr && !mkdtemp(k->keeper->dir))
+		return -errno;
+	if (!k->keeper->nr++)
+		format_line(k->keeper->first, sizeof(k->keeper->first), "%s", k->path);
+	if (len + strlen(k->path) >= PATH_MAX)
+		return -ENAMETOOLONG;
+	path_join_into(k->kept_path, k->keeper->dir, k->path + 1);
+	for (char *slash = k->kept_path + len; (slash = strchr(slash + 1, '/')); *slash = '/') {
+		*slash = 0;
+		mkdir(k->kept_path, 0700);
+	}
+	return 0;
+}
+
+int reset_kept_path(struct reset_keeper *k, const char *path, char ret_path[PATH_MAX])
+{
+	struct keeping keeping = { k, path, ret_path };
+
+	*ret_path = 0;
+	return k->user ? rights_use(k->user, make_way, &keeping) : make_way(&keeping);
+}
+
+int reset_keep(struct reset_keeper *k, const char *path, int file, uint64_t offset)
+{
+	_cleanup_close_ int copy = -1;
+	char kept[PATH_MAX];
+	struct stat st;
+
+	if (fstat(file, &st))
+		return -errno;
+	if ((uint64_t)st.st_size <= offset)
+		return 0;
+	return reset_kept_path(k, path, kept) ?:
+						replace_keep(file, (off_t)offset,
+							     (struct kept_copy){ AT_FDCWD, kept,
+										 PATH_JOIN(k->dir, ".partial"), k->user },
+							     &copy);
+}
+
+int reset_cut(int file, const struct reset_point *base)
+{
+	const struct timespec times[] = { { .tv_nsec = UTIME_OMIT },
+					  nsec_to_timespec(base->mtime) };
+
+	if (ftruncate(file, (off_t)base->size) || (futimens(file, times) && errno != EPERM))
+		return -errno;
+	return fsync(file) ? -errno : 0;
+}

@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The rule for the cluster's files at a restart: CFS resets a file only as far as it knows that the
+ * job itself has made the change, and it keeps what it replaces (docs/design/authors.md).
+ * Everything blocks. Results are 0 or -errno.
+ */
+#ifndef CFS_MIGRATE_DUMP_RESET_H
+#define CFS_MIGRATE_DUMP_RESET_H
+
+#include <limits.h>
+
+#include "migrate/process/rights.h"
+
+/* Among the images: the job's author, as le32. */
+#define RESET_AUTHOR_IMAGE "author.img"
+
+/* The byte of each saved file in `kept` of job_load. */
+enum {
+	RESET_PUT_BACK = 0, /* without a copy, because it is the supervisor's own */
+	RESET_LEAVE = 1,
+	RESET_BY_RULE = 2,
+	/* These may be added to RESET_BY_RULE. */
+	RESET_JOB_RESTED = 4, /* The job has done nothing since its checkpoint. */
+	RESET_BY_SCRIPT = 8, /* The batch script may have reset the file in this run. */
+	RESET_ACCEPTS_CHANGES = 16,
+	RESET_WITH_DIRECTORY = 32, /* It lies in the directory of --files. */
+};
+
+/* A file at the checkpoint. */
+struct reset_point {
+	uint32_t author; /* the job's; AUTHOR_NONE: the checkpoint has none */
+	uint64_t ino, size, mtime; /* If ino is 0, mtime is that of the checkpoint itself. */
+};
+
+enum reset_history {
+	HISTORY_UNCHANGED,
+	HISTORY_UNKNOWN,
+	HISTORY_JOB_APPENDED, /* and nobody else has written */
+	HISTORY_JOB_REWROTE, /* likewise */
+	HISTORY_OTHERS, /* and the job has not written */
+	HISTORY_OTHERS_THEN_JOB, /* The job has only appended, after all their changes. */
+	HISTORY_MIXED,
+};
+
+/* AUTHOR_NONE if the images in DIR have none. */
+uint32_t reset_load_author(const char *dir);
+/* What has happened to FILE since THEN? RET_BASE is the file without the job's appends. */
+enum reset_history reset_examine(int file, const struct reset_point *then,
+				 struct reset_point *ret_base);
+
+/* A directory for replaced files, which is made for the first one. They keep their paths in it. */
+struct reset_keeper {
+	char dir[PATH_MAX + 32]; /* at first a template of mkdtemp(3) */
+	const struct rights *user; /* NULL: the caller's */
+	unsigned nr;
+	char first[400]; /* the path of the first one */
+};
+
+/* Where the file PATH is to be kept. It makes the directories above that. */
+int reset_kept_path(struct reset_keeper *k, const char *path, char ret_path[PATH_MAX]);
+/* Copies FILE, which has that PATH, from OFFSET on, unless that is nothing. */
+int reset_keep(struct reset_keeper *k, const char *path, int file, uint64_t offset);
+/* Gives FILE the size and the mtime of BASE, durably. */
+int reset_cut(int file, const struct reset_point *base);
+
+#endif

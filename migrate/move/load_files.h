@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The files of the cluster that a saved process had open for writing. A restart judges them all by
+ * migrate/dump/reset.h before it changes one. For a worker.
+ */
+#ifndef CFS_MIGRATE_MOVE_LOAD_FILES_H
+#define CFS_MIGRATE_MOVE_LOAD_FILES_H
+
+#include <errno.h>
+
+#include "migrate/dump/reset.h"
+#include "migrate/dump/saved.h"
+
+/* In a checkpoint: the size, the mtime and these flags of each saved file, as le64. */
+#define SAVED_POINTS "points"
+enum {
+	POINT_READS = 1, /* The process can see what others write there. */
+	POINT_SEEKS = 2, /* It writes without O_APPEND. */
+	POINT_LEN = 24,
+};
+
+struct load_file {
+	const char *path;
+	uint32_t nr;
+	uint64_t ino; /* at the checkpoint */
+	unsigned hint; /* RESET_* */
+	int fd; /* of what has that path now, for reading and writing; -1: nothing has */
+};
+
+struct load_files {
+	const struct saved *saved;
+	const char *images_path;
+	struct wire_blob points; /* empty if an older version has saved the files */
+	uint32_t author;
+	bool is_forced;
+	struct reset_keeper own,
+		foreign; /* for changes that are known to be the job's, and others */
+};
+
+struct load_step {
+	enum { STEP_NONE, STEP_CUT, STEP_PUT_BACK } what;
+	struct reset_keeper *keeper; /* NULL: no copy */
+	struct reset_point base;
+};
+
+/* The error for a file on which the process cannot go on, because other programs have changed it.
+ */
+enum { LOAD_FILES_CHANGED = -EILSEQ };
+
+/* These return 0 or -errno. */
+int load_files_verify(const struct load_files *all, const struct load_file *f); /* its copy */
+int load_files_judge(struct load_files *all, const struct load_file *f, struct load_step *ret_step);
+int load_files_reset(const struct load_files *all, const struct load_file *f,
+		     const struct load_step *step);
+
+#endif

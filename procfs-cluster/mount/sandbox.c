@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "procfs-cluster/mount/sandbox.h"
 
+#include <linux/capability.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -108,6 +109,24 @@ static bool has_voucher(const struct sandboxes *s, const struct fuse_ctx *who, u
 	       !strcmp(users, s->uid_map);
 }
 
+/*
+ * A job has no record yet while CRIU opens its files again, or just after its start. Only the
+ * node's administrator can give a PID 1 that capability, so its name is proof enough.
+ */
+static bool is_in_new_job(const struct sandboxes *s, struct proc_status st)
+{
+	_cleanup_free_ char *name = NULL;
+
+	while (st.ns_depth == s->own.ns_depth + 1 && st.nspid != 1)
+		if (proc_status_read_at(s->proc_fd, st.ppid, &st))
+			return false;
+	if (st.ns_depth != s->own.ns_depth + 1 || !(st.cap_effective >> CAP_SYS_ADMIN & 1) ||
+	    namespace_of(s, st.tgid, "user") != s->user_ns)
+		return false;
+	name = file_of(s, st.tgid, "comm");
+	return name && !strcmp(name, "cfs-job\n");
+}
+
 static struct verdict judge(struct sandboxes *s, const struct fuse_ctx *who)
 {
 	struct verdict v = { (uint32_t)who->pid, who->uid, 0, REACH_NOTHING };
@@ -127,6 +146,8 @@ static struct verdict judge(struct sandboxes *s, const struct fuse_ctx *who)
 	else if ((job = job_of(s, who->pid)))
 		v.cpid = job_cpid(job, h->pid_bits, h->node_id, (uint32_t)st.nspid,
 				  (uint32_t)st.tgid);
+	else if (is_in_new_job(s, st))
+		v.cpid = cpid_make(h->pid_bits, h->node_id, (uint32_t)st.tgid);
 	else
 		return v;
 	user_ns = namespace_of(s, who->pid, "user");

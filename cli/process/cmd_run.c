@@ -177,7 +177,9 @@ static int run(const struct args *a)
 	int e = run_spec_init(&spec, a->command ? a->command : (char *[]){ NULL }, a->tty, !a->restarts && !a->pair && !a->vm.is_wanted);
 
 	if (e) {
-		print_error("cfs run: %s\n", e == -ENOTTY ? "--tty: none of standard input, output and error is a terminal" : strerror(-e));
+		print_error("cfs run: %s\n", e == -ENOTTY ? "--tty: none of standard input, output and error is a terminal" :
+					     e == -ESTALE || e == -ENOENT ? "the working directory was renamed or removed: enter it again with cd" :
+									    strerror(-e));
 		return EXIT_LOST;
 	}
 	if (a->vm.is_wanted && run_vm_describe(&a->vm, &spec, &conf))

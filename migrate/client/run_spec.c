@@ -119,6 +119,18 @@ static void describe_tty(struct run_spec *s)
 	s->start.settings = (struct wire_blob){ s->settings, sizeof(s->settings) };
 }
 
+/* The kernel keeps the old name of a directory that another node has renamed. */
+static bool is_working_directory(const char *path)
+{
+	struct stat here, there;
+
+	if (stat(".", &here))
+		return errno == EACCES;
+	if (stat(path, &there))
+		return errno != ENOENT && errno != ENOTDIR;
+	return here.st_dev != there.st_dev || here.st_ino == there.st_ino;
+}
+
 int run_spec_init(struct run_spec *s, char **argv, bool tty, bool opens_once)
 {
 	struct plan_devs cfs;
@@ -129,6 +141,10 @@ int run_spec_init(struct run_spec *s, char **argv, bool tty, bool opens_once)
 	s->tty = -1;
 	if (!cwd)
 		return -errno;
+	if (!is_working_directory(cwd)) {
+		free(cwd);
+		return -ESTALE;
+	}
 	plan_devs_read(getpid(), "fuse.cfs", &cfs);
 	s->has_local_cwd = plan_is_local_cwd(&cfs, cwd);
 	for (int fd = 0; fd < 3; fd++)

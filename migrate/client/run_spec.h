@@ -17,7 +17,7 @@ struct run_spec {
 };
 
 /* TTY: what is our terminal shall be one there. OPENS_ONCE: the job will not open its files again, as after a restart.
-   0; -ENOTTY: there is none, or -errno. */
+   0; -ENOTTY: there is none; -ESTALE: the working directory has lost its name; or -errno. */
 int run_spec_init(struct run_spec *spec, char **argv, bool tty, bool opens_once);
 
 #endif

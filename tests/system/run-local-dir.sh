@@ -34,3 +34,12 @@ move_to node2
 gives '[os.system(f"cfs run {to} true 2>>/tmp/warned") for to in ("-n node1", "")]' '[0, 0]'
 at_home 'cat /tmp/warned' "$(warning /media)"
 stop_driven
+
+step "a job does not start in a directory that has taken the name of the caller's"
+on node1 mkdir /cluster/old
+on node1 sh -c 'cd /cluster/old; setsid -f sh -c "until [ -e /cluster/go ]; do sleep 0.1; done
+	cfs run -n node2 touch result 2>/tmp/said; echo \$? >/tmp/status" </dev/null >/dev/null 2>&1'
+on node2 sh -c 'cd /cluster; mv old new; mkdir old; touch go'
+eventually 30 "cfs run ends" on node1 test -s /tmp/status
+at_home 'cat /tmp/status /tmp/said; ls /cluster/old' \
+	$'125\ncfs run: the working directory was renamed or removed: enter it again with cd'

@@ -10,18 +10,10 @@
 void job_pages_ended(int guard, struct relay *relay)
 {
 	struct relay_out *out = relay->err.buf ? &relay->err : &relay->out;
-	char reason[GUARD_REASON_MAX] = "";
-	const bool has_finished = guard_has_finished(guard, reason);
+	char reason[GUARD_REASON_MAX];
 
-	if (*reason) {
-		log_warn("job", "a moved job may have wrong memory: %s", reason);
-		relay_print(out,
-			    "cfs: warning: during the move, %s: check the job's results, or run it "
-			    "again\n",
-			    reason);
-	}
 	/* We are PID 1 of the job's namespace. Without processes there is nothing to report. */
-	if (!has_finished && !kill(-1, SIGKILL)) {
+	if (!guard_has_finished(guard) && !kill(-1, SIGKILL)) {
 		guard_take_reason(guard, reason);
 		log_error("job", "a moved job was killed because its memory is incomplete: %s",
 			  reason);

@@ -52,7 +52,6 @@ struct fill {
 	struct space *spaces;
 	size_t nr_spaces;
 	bool is_started, is_over;
-	const char *warning;
 	struct intake_process *proc; /* the work in the background has come to here */
 	uint64_t at;
 };
@@ -128,11 +127,10 @@ static int resolve_doubt(struct space *s)
 	return layout_error(&s->layout);
 }
 
-/* Reports can cross only if there are threads. */
-static void warn_of_crossing(struct fill *f, const char *warning)
+/* Reports can cross only if there are threads. Then the job must not go on. */
+static int refuse_crossing(const struct fill *f)
 {
-	if (!f->warning && job_threads_exist(f->conf.job))
-		f->warning = warning;
+	return job_threads_exist(f->conf.job) ? -ENOTUNIQ : 0;
 }
 
 /* PARENT has reported these before the fork of CHILD, but may have freed them after it. */
@@ -405,11 +403,7 @@ static int take_event(struct space *s, const struct uffd_msg *m)
 	default:
 		return -EPROTO;
 	}
-	if (s->layout.is_ambiguous)
-		warn_of_crossing(s->fill,
-				 "several threads moved memory to the same address at once, "
-				 "which can swap their data");
-	return layout_error(&s->layout);
+	return layout_error(&s->layout) ?: s->layout.is_ambiguous ? refuse_crossing(s->fill) : 0;
 }
 
 /* 0, -EAGAIN if there is none, or another -errno. */
@@ -460,8 +454,7 @@ static int take_fork(struct space *s)
 	if (!r)
 		r = add_space(s->fill, s->proc, &child, (int)m.arg.fork.ufd);
 	if (!r && may_lack_pages(s, s->fill->spaces->prev))
-		warn_of_crossing(s->fill, "a thread freed memory while another one forked, which "
-					  "can leave zeros in the child");
+		r = refuse_crossing(s->fill);
 	ranges_release(&uninherited);
 	layout_release(&child);
 	return r;
@@ -603,11 +596,6 @@ void fill_start(struct fill *f)
 	}
 	f->is_started = true;
 	fill_continue(f);
-}
-
-const char *fill_warning(const struct fill *f)
-{
-	return f->warning;
 }
 
 void fill_continue(struct fill *f)

@@ -37,8 +37,6 @@ void fill_free(struct fill *f);
 int fill_add_process(struct fill *f, uint32_t pid, int uffd);
 /* All processes were added: begins the work in the background. */
 void fill_start(struct fill *f);
-/* Why a process may have got a wrong page (layout.h); NULL: none has. */
-const char *fill_warning(const struct fill *f);
 /* The intake has new pages. */
 void fill_continue(struct fill *f);
 /* What was `wanted` will not come unless it is asked for again. */

@@ -47,9 +47,9 @@ static void send_text(const struct guard_queue *g, char kind, const char *text)
 	send(g->sender, packet, strlen(packet), MSG_NOSIGNAL);
 }
 
-void guard_finish(struct guard_queue *g, const char *warning)
+void guard_finish(struct guard_queue *g)
 {
-	send_text(g, FINISHED, warning ? warning : "");
+	send_text(g, FINISHED, "");
 	guard_drop(g, g->nr_queued);
 }
 
@@ -58,15 +58,11 @@ void guard_fail(struct guard_queue *g, const char *reason)
 	send_text(g, FAILED, reason);
 }
 
-bool guard_has_finished(int receiver, char ret_warning[GUARD_REASON_MAX])
+bool guard_has_finished(int receiver)
 {
-	char packet[GUARD_REASON_MAX];
-	const ssize_t len = recv(receiver, packet, sizeof(packet), MSG_PEEK);
+	char kind;
 
-	if (len < 1 || packet[0] != FINISHED)
-		return false;
-	snprintf(ret_warning, GUARD_REASON_MAX, "%.*s", (int)len - 1, packet + 1);
-	return true;
+	return recv(receiver, &kind, 1, MSG_PEEK) == 1 && kind == FINISHED;
 }
 
 void guard_take_reason(int receiver, char ret_reason[GUARD_REASON_MAX])

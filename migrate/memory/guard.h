@@ -25,14 +25,14 @@ int guard_pair(struct guard_queue *ret);
 int guard_add(struct guard_queue *g, int uffd);
 /* Releases the NR oldest descriptors. */
 void guard_drop(struct guard_queue *g, size_t nr);
-/* The job needs no more pages: releases all. WARNING, unless it is NULL, is for its user. */
-void guard_finish(struct guard_queue *g, const char *warning);
+/* The job needs no more pages: releases all. */
+void guard_finish(struct guard_queue *g);
 /* The job must die, and REASON is for its user. The caller exits next. */
 void guard_fail(struct guard_queue *g, const char *reason);
 
 /* ---- for cfs-job, once the sender is closed ---- */
 
-bool guard_has_finished(int receiver, char ret_warning[GUARD_REASON_MAX]);
+bool guard_has_finished(int receiver);
 /* Releases all descriptors, so the job's processes must have been killed. */
 void guard_take_reason(int receiver, char ret_reason[GUARD_REASON_MAX]);
 

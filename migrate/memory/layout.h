@@ -11,7 +11,7 @@
  * piece, and takes the one that has just arrived. So such a piece is kept as a doubt, until the
  * caller has looked whether it is still there.
  *
- * Two orders of reports cannot be told from harmless ones, and the caller warns of them. If two
+ * Two orders of reports cannot be told from harmless ones, so the caller gives up. If two
  * reports take two overlapping pieces, each may be about the other's. And memory that is reported
  * as freed before a fork may have been freed after it.
  */

@@ -208,7 +208,7 @@ static void on_stream(uv_poll_t *poll, int status, int events)
 	r = intake_receive(&f->intake, FILL_FD_STREAM);
 	if (r == -ECONNRESET) {
 		/* The move was given up, or does without us. */
-		guard_finish(&f->guard, NULL);
+		guard_finish(&f->guard);
 		quit(f, r);
 	}
 	check(f, r, "store the pages");
@@ -265,7 +265,7 @@ static _Noreturn void fill(const char *images, const char *status_path, pid_t jo
 	watch(&f, &f.job_poll, FILL_FD_JOB, on_job_ended);
 	while (!f.is_complete)
 		uv_run(&f.loop, UV_RUN_ONCE);
-	guard_finish(&f.guard, f.fill ? fill_warning(f.fill) : NULL);
+	guard_finish(&f.guard);
 	if (f.fill)
 		fill_free(TAKE_PTR(f.fill));
 	unlink(f.status_path);

@@ -20,7 +20,7 @@ move() # FROM TO: without a word about memory, and with little in CRIU's images
 
 lab up 3
 
-step "first and later hops, and home again, each before the last one's memory is in place"
+step "first and later hops, and home again, one right after the other"
 start 48
 move node1 node2
 is_intact
@@ -28,6 +28,21 @@ end_if_short
 move node2 node3
 is_intact
 on node1 sh -c "cfs migrate $pid node1 && cfs migrate $pid node2"
+is_intact
+finish
+
+step "threads run only when all their memory is in place"
+start 48
+on node1 cfs migrate "$pid" node2 &
+eventually 60 "cfs-pages runs" on node2 pgrep -x cfs-pages >/dev/null
+# CRIU traces the complete copy until it may run.
+on node2 sh -c 'pages=$(pgrep -x cfs-pages)
+	while [ -e "/proc/$pages/exe" ]; do
+		tracer=$(sed -n "s/^TracerPid:.//p" "/proc/$(pgrep -ox move_memory)/status" 2>/dev/null)
+		[ "$tracer" != 0 ] || [ -z "$was_traced" ] || [ ! -e "/proc/$pages/exe" ] || exit 1
+		[ "${tracer:-0}" = 0 ] || was_traced=yes
+	done' || fail "the copy runs while cfs-pages fills it"
+wait $!
 is_intact
 finish
 

@@ -22,6 +22,7 @@
 #include "common/unix.h"
 #include "migrate/memory/batch.h"
 #include "migrate/memory/guard.h"
+#include "migrate/memory/job_threads.h"
 #include "migrate/memory/daemon/memory.h"
 #include "migrate/move/target_state.h"
 
@@ -30,6 +31,8 @@
 /* It lives until cfs-pages has ended and the target has let go of it. */
 struct receiver {
 	struct target *t; /* NULL: the move is over */
+	struct target *held; /* until cfs-pages ends; NULL: none */
+	bool is_lazy;
 	pid_t pid; /* of cfs-pages; 0: it does not run */
 	uv_pipe_t stream;
 	bool is_closed; /* the stream */
@@ -74,16 +77,27 @@ static void handle_closed(uv_handle_t *handle)
 		free(r);
 }
 
+static void fail_on(struct target *t, int error)
+{
+	if (error)
+		target_fail(t, "cfs-pages has lost the memory: %s", strerror(-error));
+}
+
 static void exited(void *ctx, int status, int signo)
 {
 	struct receiver *r = ctx;
+	struct target *held = r->held;
 
 	r->pid = 0;
 	r->error = signo ? -ECONNRESET : -status;
 	if (signo)
 		unlink(r->status_path);
+	if (held)
+		fail_on(held, r->error);
 	if (r->is_closed)
 		free(r);
+	if (held)
+		target_stage_release(held);
 }
 
 static int listen_for_criu(const char *images)
@@ -159,6 +173,7 @@ static int start_receiver(struct target *t, struct rpc_req *rq, bool lazy)
 	if (!r)
 		return -ENOMEM;
 	r->t = t;
+	r->is_lazy = lazy;
 	t->transfers.state[TRANSFER_memory] = r;
 	status_path(t->guest, r->status_path);
 	uv_pipe_init(t->svc->loop, &r->stream, 0);
@@ -268,12 +283,6 @@ void memory_target_handlers(struct service *svc)
 
 /* ---- the stages ---- */
 
-static void fail_on(struct target *t, int error)
-{
-	if (error)
-		target_fail(t, "cfs-pages has lost the memory: %s", strerror(-error));
-}
-
 void memory_target_restore(struct target *t)
 {
 	static const uint8_t end[BATCH_HEAD];
@@ -333,12 +342,18 @@ int memory_target_criu_started(struct target *t, struct criu_options *o)
 	return uv_queue_work(t->svc->loop, &d->work, leave_cgroup, left_cgroup);
 }
 
+/* Threads can change their mappings in ways that cfs-pages cannot follow (layout.h). */
 void memory_target_restored(struct target *t)
 {
-	const struct receiver *r = receiver_of(t);
+	struct receiver *r = receiver_of(t);
 
-	if (r)
-		fail_on(t, r->error);
+	if (!r)
+		return;
+	fail_on(t, r->error);
+	if (r->pid && !r->is_lazy && job_threads_exist(t->guest->job.root)) {
+		r->held = t;
+		target_stage_hold(t);
+	}
 }
 
 void memory_target_release(struct target *t)

@@ -32,7 +32,6 @@
 
 static uint8_t *memory;
 static long awaited_call; /* the filler starts when the process waits in this one; 0: at once */
-static const char *warning; /* of the last fill */
 
 TestSuite(fill, .timeout = 120);
 
@@ -147,7 +146,6 @@ static void fill_until_the_end(struct run *run, int uffd)
 	uv_poll_start(&ended, UV_READABLE, on_ended);
 	uv_run(&loop, UV_RUN_DEFAULT);
 	uv_close((uv_handle_t *)&ended, NULL);
-	warning = fill_warning(fill);
 	fill_free(fill);
 	uv_run(&loop, UV_RUN_DEFAULT);
 	uv_loop_close(&loop);
@@ -324,11 +322,10 @@ static void fork_during_a_discard(void)
 	in_child(check_another_part, NULL);
 }
 
-Test(fill, a_fork_that_races_with_a_discard_gives_a_warning)
+Test(fill, a_fork_that_races_with_a_discard_ends_the_job)
 {
 	awaited_call = SYS_clone;
-	cr_assert_eq(play(fork_during_a_discard), 0);
-	cr_assert(warning && strstr(warning, "another one forked"));
+	cr_assert_eq(play(fork_during_a_discard), -ENOTUNIQ);
 }
 
 static void fork_after_a_discard(void)
@@ -343,10 +340,9 @@ static void fork_after_a_discard(void)
 	in_child(check_another_part, NULL);
 }
 
-Test(fill, a_fork_after_a_discard_gives_no_warning)
+Test(fill, a_fork_after_a_discard_succeeds)
 {
 	cr_assert_eq(play(fork_after_a_discard), 0);
-	cr_assert_null(warning);
 }
 
 /* As realloc(3) and free(3) do with large blocks. The kernel reuses each hole at once. */

@@ -278,7 +278,6 @@ static void goto_flags_here(struct service *svc, struct rpc_req *rq, const struc
 	l->is_brief = !may_inspect(p->pid, &req->by);
 	l->target = target ? target->id : 0;
 	params.depends = &l->depends;
-	params.waiter_leaves = req->flags & GOTO_WAITER_LEAVES;
 	goto_here(svc, &go, p, params, dry_run_done, l);
 }
 

@@ -83,7 +83,7 @@ static const struct difference {
 	const char *kind; /* of the dependency that brings it; NULL: any move does */
 	const char *text;
 } differences[] = {
-	{ NULL, "ps, pgrep and kill find its children only under globalview" },
+	{ NULL, "ps, pgrep and kill find the children that it starts later only under globalview" },
 	{ NULL, "its killall, fuser and renice miss the processes outside its job" },
 	{ NULL, "its session id, its process group id and a signal's sender can change" },
 	{ NULL, "its usage counters, and the times that time(1) shows, start again" },

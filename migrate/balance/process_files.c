@@ -228,7 +228,7 @@ static void write_file(struct service *svc, struct rpc_req *rq,
 	}
 	*c = (struct change){ .rq = rq, .req = req, .pending = 1 };
 	c->error = change_tree(svc, c, pid, &t);
-	/* Any program can be named cfs-stub. A real one has no stubs below it. */
+	/* Any program can be named cfs-stub. The stubs below a real one have moved with it. */
 	if (!c->error && !tree_is_stub(pid))
 		pass_on(svc, c, g, &t);
 	unpend(c);

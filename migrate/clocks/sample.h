@@ -28,7 +28,10 @@ struct sample {
 	/* The figures for its whole life. */
 	uint64_t total_ticks[PROC_TIMES];
 	uint64_t birth_ticks; /* since 1970 */
-	/* Not in the image. */
+	/* In a second image, which older versions lack. 0: not known, or the default. */
+	uint64_t seen_start_ticks; /* as the process reads it in its own /proc */
+	int io_priority;
+	/* Not in the images. */
 	pid_t local_id;
 	uint64_t start_ticks;
 };
@@ -41,6 +44,10 @@ struct samples {
 
 /* Appends the kernel's figures for PID, and then for each of its threads. 0 or -errno. */
 int samples_add_process(struct samples *all, pid_t pid);
+/* Takes seen_start_ticks from the /proc of the cfs-job JOB, as PID would read it. 0 or -errno. */
+int samples_look_from_job(struct samples *all, pid_t job, pid_t pid);
+/* The I/O priority of thread TID; 0: the default. */
+int sample_io_priority(pid_t tid);
 /* The number of threads that follow PROCESS in such a list. */
 size_t samples_count_threads(const struct samples *all, const struct sample *process);
 

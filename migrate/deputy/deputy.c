@@ -68,6 +68,8 @@ static void over(void *ctx, int status, bool output_lost)
 	if (d->started && output_lost && !status)
 		status = W_EXITCODE(EXIT_LOST, 0);
 	close_streams(d);
+	if (follow_is_emptied(d->follow))
+		descendants_end(d);
 	deputy_tell(d, STUB_END, status);
 	d->told_to_end = true;
 	continue_stub_if_due(d);
@@ -82,6 +84,7 @@ static void emptied(void *ctx)
 {
 	struct deputy *d = ctx;
 
+	descendants_end(d);
 	d->over = true;
 	if (d->gone)
 		uv_stop(&d->loop);
@@ -160,6 +163,7 @@ static void say(void *ctx, const char *text)
 static void lost(void *ctx, const char *text)
 {
 	say(ctx, text);
+	descendants_end(ctx);
 	group_ended(ctx);
 	over(ctx, SIGKILL, false);
 	emptied(ctx);
@@ -272,6 +276,8 @@ static void on_child(uv_signal_t *s, int signo)
 		/* What the stub has reported came first: before its stop, before the watcher's birth. */
 		while (!d->gone && read_stub(d))
 			;
+		if (descendants_changed(d, pid, status))
+			continue;
 		if (pid != d->root)
 			deputy_signals_tracee_changed(d, pid, status);
 		else if (!WIFSTOPPED(status))

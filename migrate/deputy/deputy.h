@@ -19,6 +19,7 @@
 
 #include "cluster/client/node_client.h"
 #include "migrate/deputy/deputy_signals.h"
+#include "migrate/deputy/descendants.h"
 #include "migrate/deputy/follow.h"
 #include "migrate/deputy/terminal.h"
 
@@ -49,6 +50,7 @@ struct deputy {
 	struct follow *follow;
 	struct terminal *terminal; /* NULL: it has none */
 	struct deputy_signals signals;
+	struct descendants descendants;
 	uv_poll_t from_stub, parent;
 	uv_signal_t child;
 };

@@ -15,6 +15,8 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "common/array.h"
+#include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/log.h"
 #include "common/proc.h"
@@ -22,12 +24,12 @@
 #include "migrate/deputy/deputy.h"
 #include "migrate/deputy/inject.h"
 #include "migrate/dump/saved_signals.h"
+#include "migrate/move/record.h"
 #include "migrate/plan/plan.h"
 #include "migrate/process/rights.h"
 #include "migrate/deputy/stub.h"
 #include "migrate/deputy/takeover.h"
 
-#define INJECT_S 10   /* it takes milliseconds */
 #define WATCHER_MS 3000 /* so does the group watcher's start, unless the stub cannot fork */
 #define ASKED_FD 3    /* with nothing but the state directory as argument: the socket of a user who asks */
 #define RECORD_FD 3   /* with a node as second argument: the record of a supervisor there */
@@ -40,6 +42,8 @@ struct moved {
 	uint32_t node; /* where it is */
 	uint64_t start; /* of the original: names it for good */
 	int pipes[3];	/* for each stream, its descriptor of a pipe that leads to processes that stay; -1: none */
+	uint8_t *pids; /* as of record_get_pids() */
+	uint32_t pids_len;
 	char stub[4096];
 	int report; /* written to when all is in place; -1 afterwards */
 	uv_timer_t timeout;
@@ -76,10 +80,52 @@ static void count_saved_signals(const struct moved *m, const struct tree_proc *r
 		log_warn("deputy", "cannot read the saved signals of process %d, so they may arrive twice: %s", root->pid, strerror(-r));
 }
 
-/* 1: the stub is there; 0: nothing is to be done, or -errno. */
-static int place_stub(struct deputy *d, const struct moved *m)
+static int take_pids(void *ctx, struct record *rec)
 {
-	struct inject_conf conf = { .program = m->stub, .variable = STUB_VARIABLE, .cgroup = m->cgroup };
+	struct moved *m = ctx;
+
+	return rec->decided && !m->pids && !strcmp(rec->cgroup, m->cgroup) && !strcmp(rec->job, m->job) ? record_get_pids(rec, &m->pids, &m->pids_len) : 0;
+}
+
+static int add_descendant(struct deputy *d, const struct moved *m, const struct tree_proc *p)
+{
+	struct descendant one = { p->pid, p->nspid, .user = rights_owner(p->pid), .is_in_group = getpgid(p->pid) == getpgid(d->root) };
+
+	for (uint32_t at = 0; at < m->pids_len && !one.cpid; at += 8)
+		if (get_le32(m->pids + at) == (uint32_t)p->nspid)
+			one.cpid = get_le32(m->pids + at + 4);
+	return one.cpid ? ARRAY_ADD(d->descendants.v, d->descendants.nr, one) : -ENOENT;
+}
+
+static int replace_tree(struct deputy *d, struct moved *m, const struct tree *tree, struct injected *ret)
+{
+	struct inject_conf conf = { .program = m->stub, .variable = STUB_VARIABLE, .cgroup = m->cgroup, .trace_options = DEPUTY_TRACE_OPTIONS };
+	_cleanup_free_ void *discard = conf.discard = calloc(tree->nr, sizeof(*conf.discard));
+	_cleanup_free_ bool *is_replaced = ret->is_replaced = calloc(tree->nr, sizeof(bool));
+	int r;
+
+	if (!discard || !is_replaced)
+		return -ENOMEM;
+	memcpy(conf.take, m->pipes, sizeof(conf.take));
+	for (size_t i = 0; i < tree->nr; i++)
+		if (tree->procs[i].state != 'Z')
+			count_saved_signals(m, &tree->procs[i], conf.discard[i]);
+	deputy_signals_note_pending(d, tree, conf.discard[0]);
+	/* The root's stub passes these on for the whole group. */
+	for (size_t i = 1; i < tree->nr; i++)
+		for (int signo = 1; signo < NSIG; signo++)
+			conf.discard[i][signo] += d->signals.during_move >> (signo - 1) & 1 && getpgid(tree->procs[i].pid) == getpgid(d->root);
+	record_each(d->client.state_dir, take_pids, m);
+	r = inject(tree, &conf, ret);
+	for (size_t i = 1; i < tree->nr && !r; i++)
+		if (is_replaced[i] && add_descendant(d, m, &tree->procs[i]))
+			kill(tree->procs[i].pid, SIGKILL);
+	return r;
+}
+
+/* 1: the stub is there; 0: nothing is to be done, or -errno. */
+static int place_stub(struct deputy *d, struct moved *m)
+{
 	struct injected in;
 	_cleanup_tree_ struct tree tree = { 0 };
 	int r;
@@ -88,18 +134,11 @@ static int place_stub(struct deputy *d, const struct moved *m)
 	r = tree_read(&tree, d->root);
 	if (r == -ESRCH || (!r && (tree.procs[0].start != m->start || runs(d->root, m->stub))))
 		return 0;
-	memcpy(conf.take, m->pipes, sizeof(conf.take));
-	conf.trace_options = DEPUTY_TRACE_OPTIONS;
-	if (!r)
-		count_saved_signals(m, &tree.procs[0], conf.discard);
-	deputy_signals_note_pending(d, &tree, conf.discard);
 	d->tty = plan_tty_streams(d->root);
 	d->had_foreground = !r && tree_foreground_job(&tree);
 	d->user = rights_owner(d->root);
-	alarm(INJECT_S);
 	if (!r)
-		r = inject(&tree, &conf, &in);
-	alarm(0);
+		r = replace_tree(d, m, &tree, &in);
 	if (r)
 		return r;
 	d->traces = true;
@@ -128,7 +167,7 @@ static void on_no_watcher(uv_timer_t *t)
 /* The move is reported when the watcher is there, because a signal to the group may follow at once. */
 static int serve(struct deputy *d, struct moved *m)
 {
-	if (deputy_open(d))
+	if (deputy_open(d) || descendants_start(d))
 		return 1;
 	d->signals.watching = report_placed;
 	deputy_signals_watch_group(d);

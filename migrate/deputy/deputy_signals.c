@@ -185,6 +185,8 @@ static void watcher_got(struct deputy *d, uint32_t signo, int code)
 	/* The stub's report of a key is for the whole group. */
 	if ((is_key(signo, code) && !d->gone) || is_resize(d, signo, code))
 		return;
+	if (code <= 0)
+		descendants_note_group_signal(d, signo);
 	signal_merge_add(&d->signals.merge, FROM_WATCHER, &req);
 	/* A stopped stub reports nothing until it is continued or killed. */
 	if (d->stopped && signo != SIGCONT && signo != SIGKILL)

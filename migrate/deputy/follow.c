@@ -828,6 +828,11 @@ struct follow *follow_new(const struct follow_conf *conf)
 	return f;
 }
 
+bool follow_is_emptied(const struct follow *f)
+{
+	return f->emptied;
+}
+
 void follow_forget_fd(struct follow *f, int fd)
 {
 	bool waited = stdio_output_is_busy(&f->out) || stdio_output_is_busy(&f->err);

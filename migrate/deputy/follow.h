@@ -64,6 +64,8 @@ void follow_pair(struct follow *f);
 void follow_job(struct follow *f, uint32_t node, const char *job);
 /* Keeps SIG (all but its job) until the job has it, for it may be on its way somewhere; the order stays. */
 void follow_signal(struct follow *f, const struct msg_job_signal_req *sig);
+/* During follow_events.over: its children have ended too. */
+bool follow_is_emptied(const struct follow *f);
 /* The caller is about to close FD, which may be one of follow_conf.fd: its number is not used again. */
 void follow_forget_fd(struct follow *f, int fd);
 /* The terminal has another size. */

@@ -30,15 +30,16 @@
 #include "migrate/process/held.h"
 #include "migrate/process/tracee.h"
 
+enum { STEP_S = 10 }; /* for one process, which takes milliseconds */
 enum { SCRATCH = 256 << 10, ARGS_MAX = 128 << 10 };
 
 struct thread {
 	pid_t tid;
-	bool of_root;
+	bool is_leader;
 };
 
 struct injection {
-	pid_t root;
+	pid_t root; /* the process that is being replaced */
 	struct thread *threads; /* the root's own first */
 	size_t nr;
 	struct tracee tracee; /* the root */
@@ -52,7 +53,7 @@ static int add_threads(struct injection *in, pid_t pid)
 	_cleanup_dir_ DIR *threads = tree_threads(pid);
 
 	DIR_FOREACH_NUMBER(threads, tid)
-		if (ARRAY_ADD(in->threads, in->nr, (struct thread){ tid, pid == in->root }))
+		if (ARRAY_ADD(in->threads, in->nr, (struct thread){ tid, tid == pid }))
 			return -ENOMEM;
 	return 0;
 }
@@ -78,7 +79,7 @@ static int stop_all(struct injection *in, const struct tree *tree)
 	for (size_t i = 0; i < in->nr && !r; i++) {
 		long options = PTRACE_O_EXITKILL;
 
-		if (in->threads[i].tid == in->root)
+		if (in->threads[i].is_leader)
 			options |= PTRACE_O_TRACESYSGOOD | PTRACE_O_TRACEEXEC | PTRACE_O_SUSPEND_SECCOMP;
 		if (ptrace(PTRACE_SEIZE, in->threads[i].tid, 0, options))
 			r = -errno;
@@ -123,22 +124,6 @@ static int make_scratch(struct injection *in)
 		return (int)r;
 	in->scratch = (uint64_t)r;
 	return 0;
-}
-
-/* The root's children by then, so that nobody else hears of them; it never waits for them, the new program does. */
-static void end_others(struct injection *in, const struct tree *tree)
-{
-	size_t left = 0;
-	int status;
-
-	call(in, SYS_prctl, PR_SET_CHILD_SUBREAPER, 1, 0, 0);
-	for (size_t i = 0; i < in->nr; i++)
-		left += !in->threads[i].of_root;
-	for (size_t i = tree->nr; i-- > 1;)
-		kill(tree->procs[i].pid, SIGKILL);
-	/* In any order: a leader is reported when its other threads were waited for. */
-	while (left > 0 && waitpid(-1, &status, __WALL) > 0)
-		left -= !WIFSTOPPED(status);
 }
 
 /* Timers survive an execve(2), and their signals would be the new program's. */
@@ -245,18 +230,42 @@ static int exec_program(struct injection *in, const struct inject_conf *conf, in
 	return r ? r : (int)call(in, SYS_execve, strings + program, vectors, vectors + nr * sizeof(*argv), 0);
 }
 
+static int turn_to(struct injection *in, pid_t pid)
+{
+	alarm(STEP_S);
+	in->root = pid;
+	in->tracee = (struct tracee){ .tid = pid, .is_expendable = true };
+	return tracee_find_syscall(&in->tracee) ?: make_scratch(in);
+}
+
+/* It keeps no descriptor. The end of its parent's threads must bring it no signal. */
+static int replace_descendant(struct injection *in, pid_t pid, const struct inject_conf *conf, const unsigned discard[NSIG])
+{
+	int r = turn_to(in, pid);
+
+	if (r)
+		return r;
+	end_timers(in);
+	r = (int)call(in, SYS_prctl, PR_SET_PDEATHSIG, 0, 0, 0) ?: (int)call(in, SYS_close_range, 0, UINT32_MAX, CLOSE_RANGE_UNSHARE, 0);
+	for (int signo = 1; signo < NSIG && !r; signo++)
+		discard_signals(in, signo, discard[signo]);
+	return r ? r : exec_program(in, conf, -1);
+}
+
 static int replace(struct injection *in, const struct tree *tree, const struct inject_conf *conf, struct injected *ret)
 {
 	_cleanup_close_ int pidfd = unix_pidfd_open(in->root);
 	int sock = -1, r = pidfd < 0 ? -errno : cgroup_freeze(conf->cgroup, false);
 
+	for (size_t i = tree->nr; !r && i-- > 1;) {
+		ret->is_replaced[i] = tree->procs[i].state != 'Z' && !replace_descendant(in, tree->procs[i].pid, conf, conf->discard[i]);
+		if (!ret->is_replaced[i])
+			kill(tree->procs[i].pid, SIGKILL);
+	}
 	if (!r)
-		r = tracee_find_syscall(&in->tracee);
-	if (!r)
-		r = make_scratch(in);
+		r = turn_to(in, tree->procs[0].pid);
 	if (r)
 		return r;
-	end_others(in, tree);
 	end_timers(in);
 	keep_streams(in);
 	r = take_fds(in, pidfd, conf, ret);
@@ -264,22 +273,23 @@ static int replace(struct injection *in, const struct tree *tree, const struct i
 		r = connect_to(in, pidfd, &sock, &ret->sock);
 	/* Only now is a descriptor sure to be free. */
 	for (int signo = 1; signo < NSIG && !r; signo++)
-		discard_signals(in, signo, conf->discard[signo]);
+		discard_signals(in, signo, conf->discard[0][signo]);
 	return r ? r : exec_program(in, conf, sock);
 }
 
 int inject(const struct tree *tree, const struct inject_conf *conf, struct injected *ret)
 {
-	const pid_t root = tree->procs[0].pid;
-	struct injection in = { .root = root, .tracee = { .tid = root, .is_expendable = true } };
+	struct injection in = { .root = tree->procs[0].pid };
 	int r;
 
-	*ret = (struct injected){ -1, { -1, -1, -1 } };
+	*ret = (struct injected){ -1, { -1, -1, -1 }, ret->is_replaced };
+	alarm(STEP_S);
 	r = stop_all(&in, tree);
 	if (!r)
 		r = replace(&in, tree, conf, ret);
 	if (!r && ptrace(PTRACE_SETOPTIONS, in.root, 0, PTRACE_O_SUSPEND_SECCOMP | conf->trace_options))
 		r = -errno;
+	alarm(0);
 	free(in.threads);
 	return r;
 }

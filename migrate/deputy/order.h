@@ -19,12 +19,12 @@
 enum goto_flags {
 	GOTO_DRY = 1 << 0, /* check on both nodes, and move nothing */
 	GOTO_LAZY = 1 << 1, /* resume at once, and fetch the memory afterwards */
-	GOTO_WAITER_LEAVES = 1 << 2, /* with GOTO_DRY: if only one process waits, it moves first */
+	GOTO_WAITER_LEAVES = 1 << 2, /* with GOTO_DRY, to a node of 0.4.0: if only one process waits, it moves first */
 	GOTO_KNOWN = GOTO_DRY | GOTO_LAZY | GOTO_WAITER_LEAVES,
 	GOTO_CANCEL = 1 << 30, /* only in an order: cancel the move that is under way */
 };
 
-/* In a refusal, between the pids of a process that waits and of the child that it waits for. */
+/* In a refusal of 0.4.0, between the pids of a process that waits and of the child that it waits for. */
 #define WAITER_STAYS " stays and has the job's child "
 
 enum { PAIR_EPOCH_MIN_MS = 100, PAIR_EPOCH_DEFAULT_MS = 500, PAIR_EPOCH_MAX_MS = 2000 };

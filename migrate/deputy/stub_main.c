@@ -79,6 +79,17 @@ static void be_group_watcher(char **argv)
 		pause();
 }
 
+/* For a descendant of the moved process. Its tracer takes every signal from it too, and ends it (descendants.h). */
+static void be_descendant(void)
+{
+	syscall(SYS_chdir, "/");
+	sigaction(SIGCHLD, &(struct sigaction){ .sa_handler = SIG_DFL, .sa_flags = SA_NOCLDWAIT }, NULL);
+	reap();
+	block(SIG_SETMASK, 0);
+	for (;;)
+		pause();
+}
+
 static uint32_t nr_continued;
 
 static void tell_signals(int from, int sock)
@@ -133,6 +144,8 @@ int main(int argc, char **argv)
 	}
 	prctl(PR_SET_NAME, name);
 	prctl(PR_SET_CHILD_SUBREAPER, 0);
+	if (sock < 0)
+		be_descendant();
 	reap();
 	block(SIG_SETMASK, all);
 	from = (int)syscall(SYS_signalfd4, -1, &all, SIGSET_LEN, SFD_CLOEXEC | SFD_NONBLOCK);

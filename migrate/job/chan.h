@@ -96,6 +96,7 @@ enum job_op {
 	/* The descriptor is a file of reports, of which the last is a question. -> its answer. -ENOTCONN: there is no supervisor. */
 	JOB_ASK_SUPERVISOR = 115,
 	JOB_LEASE_ALARM = 116, /* The descriptor is from job_lease_open_alarm(). */
+	JOB_STAT = 120, /* While a restore is held. The descriptor is the file of job_stat_cover(). */
 };
 
 /* What cfs-job writes to that socket, one byte each. */

@@ -5,7 +5,7 @@
  *
  * Started by jobctl_spawn() in new pid and mount namespaces: cfs-job SOCKET [moved|away|check]. Its death kills everything in the job, so it
  * does little, allocates little, and treats every failure of a request as a failure of that request.
- * One thread, one poll(2) loop.
+ * One poll(2) loop; only job_stat.h has a thread of its own.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -39,6 +39,7 @@
 #include "migrate/job/job_owner.h"
 #include "migrate/job/job_pages.h"
 #include "migrate/job/job_pts.h"
+#include "migrate/job/job_stat.h"
 #include "migrate/job/job_vm.h"
 #include "migrate/job/jobd.h"
 
@@ -310,6 +311,7 @@ static int execute(struct jobd *j, int *fd)
 		cleanup_close_p(&j->lease_alarm);
 		j->lease_alarm = TAKE_FD(*fd);
 		return job_lease_set_alarm(j->lease_alarm);
+	case JOB_STAT: return job_stat_cover(*fd);
 	case JOB_SUPERVISOR: return supervisor_attach(j, fd);
 	case JOB_VM_FILE:
 		j->is_vm = true;

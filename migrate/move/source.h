@@ -31,7 +31,6 @@ struct source_params {
 	uint32_t target;
 	pid_t writer; /* the thread of this node that waits for the end, 0: not known */
 	bool dry; /* only find out whether it can move */
-	bool waiter_leaves; /* GOTO_WAITER_LEAVES */
 	bool is_automatic; /* the balancer wants it moved */
 	bool lazy; /* resume at once, and fetch the memory afterwards */
 	struct depends *depends; /* the plan fills it in, before DONE is called; NULL: not wanted */

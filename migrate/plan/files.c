@@ -17,6 +17,9 @@ static bool is_of_kernel(const struct held *h)
 {
 	long type = held_fs_type(h);
 
+	/* cfs-job covers some files of /proc (job_stat.h). */
+	if (type == FUSE_SUPER_MAGIC)
+		return !strncmp(h->link, "/proc/", 6);
 	return type == PROC_SUPER_MAGIC || type == SYSFS_MAGIC || type == CGROUP2_SUPER_MAGIC;
 }
 

@@ -3,10 +3,8 @@
  * CRIU carries the resource limits. This asks before the stop whether the target can set them, and
  * warns of the limits that no move can keep.
  */
-#include <linux/ioprio.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "common/bytes.h"
@@ -35,28 +33,12 @@ static void handlers(struct service *svc)
 	rpc_handle(svc->rpc, MSG_move_rlimits, on_rlimits, svc);
 }
 
-static void warn_of_lost_limits(struct source *s, pid_t pid)
-{
-	const long priority = syscall(SYS_ioprio_get, IOPRIO_WHO_PROCESS, pid);
-	struct rlimit limits[RLIM_NLIMITS];
-
-	if (rlimits_read(pid, limits) && limits[RLIMIT_CPU].rlim_cur != RLIM_INFINITY)
-		source_warn(s, "its limit of processor time (ulimit -t) starts again: lower it "
-			       "with prlimit on its new node");
-	/* Some kernels report the default as best effort. */
-	if (priority > 0 && IOPRIO_PRIO_CLASS(priority) != IOPRIO_CLASS_NONE &&
-	    priority != IOPRIO_PRIO_VALUE(IOPRIO_CLASS_BE, IOPRIO_NORM))
-		source_warn(s, "it loses its I/O priority: run ionice again on its new node");
-}
-
 static void check(struct source *s)
 {
 	struct rlimits most = { 0 };
 	uint8_t packed[sizeof(most.hard)];
 	struct msg_move_rlimits_req req = { .hard = { packed, sizeof(packed) } };
 
-	for (size_t i = 0; i < s->tree.nr && s->p.kind == SOURCE_MOVE; i++)
-		warn_of_lost_limits(s, s->tree.procs[i].pid);
 	if (s->p.kind == SOURCE_MOVE && limits_v1_has_others(s->p.root))
 		source_warn(s, "it loses its limits on swap or disks of cgroup v1: set them "
 			       "again on its new node");
@@ -87,7 +69,8 @@ static void warn_of_budgets(struct source *s, struct reasons *reasons)
 	/* The stub must fork the group watcher (deputy_signals.h). */
 	if (reached)
 		snprintf(text + strlen(text), sizeof(text) - strlen(text),
-			 "%sa signal to its group may reach only the first process, because %s "
+			 "%sa signal to its group may reach only the processes that have moved, "
+			 "because %s "
 			 "leaves no room for cfs-group: raise that limit",
 			 *text ? "; " : "", reached);
 	source_keep_warning(s, TRANSFER_rlimit, text);

@@ -1,19 +1,27 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Carries start times and CPU times, which the kernel does not let CRIU set. The target records
- * offsets for /cluster/proc in the job's file, and gives the clock hook to each process
- * (docs/design/clocks.md). Workers do the work, because reading a process's memory can block.
+ * Carries start times, CPU times and I/O priorities, which CRIU does not. The target records
+ * offsets for /cluster/proc in the job's file, hands them to cfs-job for the job's own /proc, and
+ * gives the clock hook to each process (docs/design/clocks.md). Workers do the work, because
+ * reading a process's memory can block.
  */
 #include <errno.h>
+#include <linux/ioprio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <sys/syscall.h>
 
+#include "common/cleanup.h"
+#include "common/file.h"
 #include "common/log.h"
 #include "migrate/clocks/hook_install.h"
 #include "migrate/clocks/hook_reserve.h"
 #include "migrate/events/job_events.h"
+#include "migrate/job/job_stat.h"
 #include "migrate/move/source_state.h"
 #include "migrate/move/target_state.h"
+#include "migrate/process/rlimits.h"
 
 /* The guest can end while a worker runs, so the worker has its own copy of what it needs. */
 struct times_work {
@@ -23,6 +31,8 @@ struct times_work {
 	pid_t job_root;
 	struct job_times times;
 	struct samples originals, copies;
+	struct job_stat *stats;
+	size_t nr_stats;
 	int error;
 	int hook_error; /* the last one, and the process that had it */
 	pid_t hook_error_id;
@@ -33,6 +43,7 @@ static void work_free(struct times_work *w)
 	free(w->times.v);
 	free(w->originals.v);
 	free(w->copies.v);
+	free(w->stats);
 	free(w);
 }
 
@@ -72,6 +83,8 @@ static void save_times(uv_work_t *work)
 	uint64_t boot_ticks = sample_boot_ticks();
 	int r = sample_tree(&w->source->tree, all);
 
+	if (!r && w->times.nr && !w->source->is_vm)
+		r = samples_look_from_job(all, w->job_root, w->source->p.root);
 	for (size_t i = 0; i < all->nr && !r; i++) {
 		struct sample *s = &all->v[i];
 
@@ -107,6 +120,22 @@ static void check(struct source *s)
 			    service_node_name(s->svc, s->p.target));
 }
 
+static void check_traits(struct source *s)
+{
+	struct rlimit limits[RLIM_NLIMITS];
+
+	if (s->p.kind != SOURCE_MOVE || transfer_is_at_target(s, TRANSFER_traits))
+		return;
+	for (const struct tree_proc *p = s->tree.procs; p < s->tree.procs + s->tree.nr; p++)
+		if (sample_io_priority(p->pid) ||
+		    (rlimits_read(p->pid, limits) && limits[RLIMIT_CPU].rlim_cur != RLIM_INFINITY))
+			source_warn(s,
+				    "its limit of processor time starts again, or it loses its I/O "
+				    "priority, because %s runs an older version of CFS: upgrade "
+				    "that node",
+				    service_node_name(s->svc, s->p.target));
+}
+
 static void save(struct source *s)
 {
 	struct times_work *w;
@@ -126,6 +155,7 @@ static void save(struct source *s)
 	}
 	w->work.data = w;
 	w->source = s;
+	w->job_root = s->p.guest ? s->p.guest->job.root : 0;
 	source_stage_hold(s);
 	r = s->p.guest ? job_times_append(&w->times, &s->p.guest->job.times) : 0;
 	job_times_sort(&w->times);
@@ -153,6 +183,16 @@ static void continue_task(struct times_work *w, const struct sample *copy, uint6
 		time->birth_ticks = (int64_t)copy->start_ticks;
 	for (int i = 0; i < PROC_TIMES; i++)
 		time->offset_ticks[i] = (int64_t)(original->total_ticks[i] - copy->ticks[i]);
+	if (original->io_priority &&
+	    syscall(SYS_ioprio_set, IOPRIO_WHO_PROCESS, copy->local_id, original->io_priority))
+		w->error = -errno;
+	if (!(copy->flags & SAMPLE_THREAD)) {
+		struct job_stat *stat = &w->stats[w->nr_stats++];
+
+		*stat = (struct job_stat){ copy->id, copy->start_ticks,
+					   original->seen_start_ticks };
+		memcpy(stat->offset_ticks, time->offset_ticks, sizeof(stat->offset_ticks));
+	}
 	if (!(original->flags & SAMPLE_HOOK))
 		return;
 	move.nr_threads = samples_count_threads(&w->copies, copy);
@@ -176,11 +216,12 @@ static int continue_tree(struct times_work *w)
 	if (r)
 		return r;
 	w->times.v = calloc(w->copies.nr + 1, sizeof(*w->times.v));
-	if (!w->times.v)
+	w->stats = calloc(w->copies.nr + 1, sizeof(*w->stats));
+	if (!w->times.v || !w->stats)
 		return -ENOMEM;
 	for (size_t i = 0; i < w->copies.nr; i++)
 		continue_task(w, &w->copies.v[i], boot_ticks);
-	return 0;
+	return w->error;
 }
 
 /* [worker] */
@@ -195,7 +236,8 @@ static void restore_times(uv_work_t *work)
 
 static void fail_target(struct target *t, int error)
 {
-	target_fail(t, "cannot restore the CPU times: %s", strerror(-error));
+	target_fail(t, "cannot restore the start times, CPU times or I/O priorities: %s",
+		    strerror(-error));
 }
 
 /* The source cannot foresee this. A restart has no source, and an older one ignores the warning. */
@@ -210,6 +252,27 @@ static void warn_of_hook(struct target *t, const struct times_work *w)
 		job_events_warn(t->guest, t->warning);
 }
 
+static void covered(void *ctx, int status, const struct job_packet *rep, int fd)
+{
+	(void)rep;
+	(void)fd;
+	if (status)
+		fail_target(ctx, status);
+	target_stage_release(ctx);
+}
+
+static int cover_stats(struct target *t, const struct times_work *w)
+{
+	_cleanup_close_ int file = memfd_create("stats", MFD_CLOEXEC);
+	int r = file < 0 ? -errno :
+			   file_write_all(file, w->stats, w->nr_stats * sizeof(*w->stats), 0);
+
+	r = r ?: jobctl_ask(t->guest->jc, JOB_STAT, NULL, file, covered, t);
+	if (!r)
+		target_stage_hold(t);
+	return r;
+}
+
 static void restored(uv_work_t *work, int status)
 {
 	struct times_work *w = work->data;
@@ -218,6 +281,8 @@ static void restored(uv_work_t *work, int status)
 
 	if (!r && t->guest)
 		r = job_times_append(&t->guest->job.times, &w->times);
+	if (!r && t->guest && w->nr_stats && !t->guest->is_vm && t->state == TARGET_RESTORING)
+		r = cover_stats(t, w);
 	if (r)
 		fail_target(t, r);
 	else if (w->hook_error && t->state == TARGET_RESTORING)
@@ -248,4 +313,10 @@ const struct transfer times_transfer = {
 	.source_stage[SOURCE_STAGE_CHECK] = check,
 	.source_stage[SOURCE_STAGE_DUMPED] = save,
 	.target_stage[TARGET_STAGE_RESTORED] = restore,
+};
+
+/* Its number says that a node reads the second image of sample.h. */
+const struct transfer traits_transfer = {
+	.skips = SKIP_VMS,
+	.source_stage[SOURCE_STAGE_CHECK] = check_traits,
 };

@@ -7,7 +7,6 @@
 . "$CFS_SRCDIR/tests/lib/driven.sh"
 . "$CFS_SRCDIR/tests/lib/events.sh"
 requires_lab
-requires_program ionice
 requires_program cc
 requires_program python3
 trap lab_cleanup EXIT
@@ -100,29 +99,24 @@ move_says node2 "socket tcp 127.0.0.1:7000 has lost its SO_REUSEPORT program: re
 gives 'len({chosen() for _ in range(40)})' 2
 stop_driven
 
-step "a process exceeds its limit of processor time, and loses its I/O priority"
-cpu_limit="its limit of processor time (ulimit -t) starts again: lower it with prlimit on its new node"
-priority="it loses its I/O priority: run ionice again on its new node"
-start_driven limited ionice -c idle prlimit --cpu=1000
-gives 'while time.process_time() < 1: pass
-"idle" in os.popen("ionice").read()' True
-said=$(on node1 cfs migrate --dry-run --json "$pid" node2)
-[[ $said == *"\"warning\": \"$cpu_limit; $priority\""* ]] || fail "the JSON is: $said"
-both_say "$cpu_limit" "$priority"
-gives '"idle" in os.popen("ionice").read()' False
-does 'import resource
-resource.setrlimit(resource.RLIMIT_CPU, (1, 1000))
-end = time.process_time() + 0.1
-while time.process_time() < end: pass'
-stop_driven
-
-step "without room for cfs-group, a signal to the group misses the child"
-start_driven crowded setpriv --reuid 4321
-does 'import resource, signal, subprocess
-child = subprocess.Popen(["sleep", "600"])
+step "without room for cfs-group, a signal to the group misses a later child"
+no_room="a signal to its group may reach only the processes that have moved, because ulimit -u leaves no room for cfs-group: raise that limit"
+zero_byte="a zero byte in the unread input of /dev/pts/0 would become an end of file: move it when that has been read"
+start_crowded() # NAME UID
+{
+	start_driven "$1" setpriv --reuid "$2" --regid "$2" --clear-groups
+	does 'import resource, signal, subprocess
+master, slave = os.openpty(); os.write(master, b"a\0b\n")
 signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
-resource.setrlimit(resource.RLIMIT_NPROC, (1, 1))'
-both_say "a signal to its group may reach only the first process, because ulimit -u leaves no room for cfs-group: raise that limit"
+limit = resource.getrlimit(resource.RLIMIT_NPROC)
+resource.setrlimit(resource.RLIMIT_NPROC, (1, limit[1]))'
+}
+start_crowded crowded 4321
+said=$(on node1 cfs migrate --dry-run --json "$pid" node2)
+[[ $said == *"\"warning\": \"$zero_byte; $no_room\""* ]] || fail "the JSON is: $said"
+both_say "$zero_byte" "$no_room"
+does 'resource.setrlimit(resource.RLIMIT_NPROC, (resource.getrlimit(resource.RLIMIT_NPROC)[1],) * 2)
+child = subprocess.Popen(["sleep", "600"], preexec_fn=lambda: signal.pthread_sigmask(signal.SIG_SETMASK, []))'
 on node1 kill -USR1 -- "-$pid"
 gives 'signal.sigwait([signal.SIGUSR1]); child.kill()
 child.wait()' -9
@@ -233,12 +227,12 @@ ends_with back
 
 step "a write to goto has each warning in an event, for the job's user"
 quiet=$(start_sleeper node1 1000)
-pid=$(ulimit -t 1000; start_sleeper node1 1000)
-on node1 ionice -c idle -p $((pid % 4194304))
+start_crowded writer 1000
+pid=$((1 << 22 | pid))
 as_user node1 1000 sh -c "echo node2 >/cluster/proc/$quiet/goto; echo node2 >/cluster/proc/$pid/goto"
-await_event node2 "move-warning node=node1 pid=$pid .*ionice"
+await_event node2 "move-warning node=node1 pid=$pid .*cfs-group"
 must_be "the warnings" "$(as_user node2 1000 cfs events | sed -n "s/.*move-warning.* pid=$pid .* reason=//p")" \
-	"$cpu_limit"$'\n'"$priority"
+	"$zero_byte"$'\n'"$no_room"
 must_be "the warnings that another user sees" "$(as_user node2 1001 cfs events | grep -c 'move-warning.*reason=')" 0
 must_be "the warnings of a quiet move" "$(on node2 grep -c "move-warning.* pid=$quiet " $events)" 0
 

@@ -9,14 +9,15 @@ trap lab_cleanup EXIT
 
 is_reserved() { [[ $(on node1 cat "/proc/$1/comm" 2>/dev/null) == cfs-moved ]]; }
 is_free() { ! on node1 test -e "/proc/$1"; }
-move_script() # NAME: sets child
+move_script() # NAME: sets child, which has moved along and ended
 {
-	on node1 sh -c "cd /cluster; exec setsid -f sh -c 'sleep 1000 & echo \$\$ \$! >$1; wait' \\
+	on node1 sh -c "cd /cluster; exec setsid -f sh -c 'sleep 1000 & echo \$\$ \$! >$1; wait; exec sleep 1000' \\
 		</dev/null >/dev/null 2>&1"
 	eventually 30 "$1 runs" on node1 test -s "/cluster/$1"
 	read -r script child < <(on node1 cat "/cluster/$1")
 	eventually 30 "$1 sleeps" on node1 grep -qx sleep "/proc/$child/comm"
 	on node1 cfs migrate "$script" node2
+	on node1 kill "$child"
 	eventually 30 "pid $child is reserved" is_reserved "$child"
 }
 

@@ -156,7 +156,7 @@ orphan node1 || ((SECONDS - orphaned > 50)) || fail "it ended after $((SECONDS -
 eventually 80 "it gets SIGHUP" not_orphan
 
 step "the number of a process that left is not given away"
-number_is_kept() { [[ $(on node1 cat "/proc/$1/comm" 2>/dev/null) == cfs-moved ]]; }
+number_is_kept() { [[ $(on node1 readlink "/proc/$1/exe") == */cfs-stub ]]; }
 number_is_free() { ! on node1 test -e "/proc/$1"; }
 new_pid() { on node1 sh -c "echo $(($1 - 1)) >/proc/sys/kernel/ns_last_pid; sh -c 'echo \$\$'"; }
 on node1 sh -c "cd /cluster/w && setsid -f sh -c '$bin/lib/ticker 1 /cluster/w/gap.n; :' </dev/null >/dev/null 2>&1"

@@ -1,14 +1,16 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
-# The children of a moved job have no stubs. A move is refused or warns if a process that stays
-# refers to one, and a drain moves waiters first.
+# Each process that moves stays findable and signallable at home until it ends. So those who wait
+# for the child of a moved job, in whatever way, go on waiting.
 # shellcheck disable=SC2016 # for the nodes' shells
 . "$(dirname "$0")/../lib/functions.sh"
 requires_lab
 requires_program pgrep
 requires_program pidwait
+requires_program python3
 trap lab_cleanup EXIT
+export PATH=/usr/bin:$PATH
 
 start() # UID COMMAND...: prints its pid
 {
@@ -17,7 +19,6 @@ start() # UID COMMAND...: prints its pid
 	sleep 0.3
 }
 script() { on node1 sh -c 'echo "$2" >"/cluster/w/$1"' sh "$@"; } # NAME TEXT
-stop() { on node1 sh -c 'kill -- -$0; while kill -0 -- -$0 2>/dev/null; do sleep 0.1; done' "$1"; }
 says() # PATTERN ARGUMENT...
 {
 	local said
@@ -44,74 +45,88 @@ script by-name 'while pgrep -fx "sh simulate" >/dev/null; do sleep 0.2; done; ec
 script by-pid 'while kill -0 $1 2>/dev/null; do sleep 0.2; done; echo pid $(ls end)'
 start_job
 
-step "a process that waits for the job's first process, or for its own child, is no obstacle"
-other=$(start 1500 sh by-pid "$job")
-own=$(start 1500 sh -c 'sleep 1000 & p=$!; wait; kill $p')
-says "" "$job" node2
-stop "$other"
-stop "$own"
-on node1 globalview pgrep -fx "sh simulate" >/dev/null || fail "globalview does not find the child"
-end_job node2
-
-step "a sleep whose length equals a child's pid is no obstacle"
-start_job
-other=$(start 1500 sleep "$child")
-own=$(start 1500 sh -c "sleep $child; :")
-eventually 10 "both sleep" on node1 sh -c '[ "$(pgrep -c -r S -fx "sleep $0")" = 2 ]' "$child"
-says "" "$job" node2
-stop "$other"
-stop "$own"
-end_job node2
-
-step "one with a child's pid in its arguments prevents the move, whatever its program is"
-start_job
-script watchdog 'cd /; sleep 1h; kill $1'
-script indirect '. ./by-pid'
-for waiter in "tail --pid=$child -f /dev/null" "sh by-pid $child" "sh indirect $child" "sh watchdog $child"; do
-	# shellcheck disable=SC2086 # a command with its arguments
-	other=$(start 1500 $waiter)
-	for flag in --dry-run --; do
-		must_fail "process $other stays and has the job's child $child" on node1 cfs migrate "$flag" "$job" node2
-	done
-	stop "$other"
+step "waiters by name, by pid, by /proc and by pidfd wait through several moves, until the child ends"
+script by-proc 'while grep -qs simulate /proc/$1/cmdline; do sleep 0.2; done; echo proc $(ls end)'
+script by-pidfd 'pidwait --pidfile=child.pid; echo pidfd $(ls end)'
+script child.pid "$child"
+start 1500 sh by-name >/dev/null
+start 1500 sh by-pid "$child" >/dev/null
+start 1501 sh by-proc "$child" >/dev/null
+start 1500 sh by-pidfd >/dev/null
+for node in node2 node1 node3; do
+	says "" "$job" "$node"
+	sleep 1
+	has_results "" || fail "a waiter has gone on: $(on node2 cat /cluster/w/results)"
 done
+must_be "the child's parent" "$(on node1 ps -o ppid= -p "$child" | xargs)" "$job"
+must_be "its lines in ps" "$(on node2 globalview ps -eo pid | grep -c "^ *$((1 << 22 | child))$")" 1
+on node2 touch /cluster/w/end
+eventually 10 "all go on when the child has ended" has_results "name end pid end pidfd end proc end"
+end_job node3
+on node1 sh -c ': >/cluster/w/results'
 
-# The process $other must get a warning, and end although the child still runs.
-stops_too_early()
+step "signals reach a child once, and only that child"
+script signals.py 'import ctypes, os, signal, sys, threading, time
+def child(name):
+    ctypes.CDLL(None).prctl(1, signal.SIGKILL) # PR_SET_PDEATHSIG
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGRTMIN, signal.SIGUSR1])
+    if name == "leader": os.setsid()
+    print(os.getpid(), file=open(name + ".pid", "w"), flush=True)
+    while signal.sigwait([signal.SIGRTMIN]):
+        print(name, flush=True)
+def parent(name):
+    pid = os.fork() or child(name)
+    print(f"{name}:{os.waitpid(pid, 0)[1]}", flush=True)
+signal.signal(signal.SIGRTMIN, signal.SIG_IGN)
+for name in "member", "leader":
+    threading.Thread(target=parent, args=[name]).start()
+time.sleep(1000)'
+job=$(start 1502 python3 signals.py)
+eventually 10 "its children run" on node1 test -s /cluster/w/member.pid -a -s /cluster/w/leader.pid
+member=$(on node1 cat /cluster/w/member.pid) leader=$(on node1 cat /cluster/w/leader.pid)
+brings() # RESULTS COMMAND
 {
-	on node1 kill -0 "$other" || fail "the waiter does not wait"
-	says "*process $other stays and can no longer follow its child $child:*" "$job" node2
-	eventually 10 "the waiter ends" on node1 test ! -e "/proc/$other/exe"
-	on node2 pgrep -fx "sh simulate" >/dev/null || fail "the child has ended"
-	end_job node2
+	on node1 bash -c ": >/cluster/w/results; $2"
+	eventually 10 "$2 brings $1" has_results "$1"
+	sleep 1
+	has_results "$1" || fail "$2 has brought: $(on node2 cat /cluster/w/results)"
 }
+state_is() { [[ $(on node1 globalview ps -o s= -p $((1 << 22 | member))) == "$1" ]]; }
+says "" "$job" node2
+brings "member" "kill -RTMIN $member"
+brings "member" "kill -RTMIN -- -$job"
+brings "leader" "kill -RTMIN -- -$leader"
+brings "leader member" "pkill -RTMIN -u 1502"
+on node1 kill -STOP "$member"
+eventually 10 "it stops" state_is T
+on node1 kill -CONT "$member"
+eventually 10 "it continues" state_is S
+says "" "$job" node3
+brings "member:15" "setpriv --reuid 1502 kill $member"
+eventually 10 "its stub ends" on node1 test ! -e "/proc/$member/exe"
+brings "leader:9" "kill -KILL $leader"
+on node1 sh -c "kill $job; : >/cluster/w/results"
 
-step "another user's process only brings a warning, and stops waiting too early"
-script by-proc 'while grep -qs simulate /proc/$1/cmdline; do sleep 0.2; done'
-other=$(start 1501 sh by-proc "$child")
-stops_too_early
+step "a child outlives the first process"
+job=$(start 1500 sh -c 'sh simulate & wait')
+eventually 10 "its child runs" on node1 pgrep -P "$job" >/dev/null
+child=$(on node1 pgrep -P "$job")
+says "" "$job" node2
+on node1 kill -KILL "$job"
+sleep 2
+on node1 test -e "/proc/$child/exe" || fail "the child seems to have ended"
+end_job node2
+eventually 10 "its stub ends" on node1 test ! -e "/proc/$child/exe"
 
-step "so does one that has found the child by its name or its pid file, and holds a pidfd"
-for option in '--full=^sh simulate' --pidfile=child.pid; do
-	start_job
-	script child.pid "$child"
-	other=$(start 1500 pidwait "${option%=*}" "${option#*=}")
-	eventually 10 "it waits" on node1 sh -c 'grep -qsx "Pid:.$1" /proc/$0/fdinfo/*' "$other" "$child"
-	stops_too_early
-done
-
-step "a drain moves the waiters first"
+step "waiters that a drain moves too go on waiting"
 script older 'until pgrep -fx "sh simulate" >/dev/null; do sleep 0.2; done; . ./by-name'
 start 1500 sh older >/dev/null
 start_job
 by_name=$(start 1500 sh by-name)
 script literal "while kill -0 $child 2>/dev/null; do sleep 0.2; done; echo literal \$(ls end)"
 start 1500 sh literal >/dev/null
-start_job # which is refused at first
-other=$(start 1500 flock --no-fork /var tail --pid="$child" -f /dev/null) # which cannot move
+start_job
 start 1500 sh by-pid "$child" >/dev/null
-must_fail "has the job's child $child" on node1 cfs node drain --detached --dry-run node1
-stop "$other"
 said=$(on node1 cfs node drain --detached --dry-run node1) || fail "the dry run said: $said"
 [[ $said != *"cannot move"* ]] || fail "the dry run said: $said"
 said=$(on node1 cfs node drain --detached node1)

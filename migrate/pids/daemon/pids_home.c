@@ -34,7 +34,7 @@ struct pids_watcher {
 	struct pid_table table, known; /* known: as the request has it */
 };
 
-/* A process that has moved, and has no stub here: a child, or any after a reboot. */
+/* A process that has moved, and has no stub here, as after a reboot. */
 struct pids_absent {
 	uint32_t pid;
 	unsigned misses; /* answers in a row that it does not exist */
@@ -332,6 +332,21 @@ static void on_signal(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, cons
 	signal_moved(svc, rq, req);
 }
 
+_Static_assert(sizeof(struct msg_stub_signal_rep) == sizeof(struct msg_pids_signal_rep),
+	       "one serves as the other");
+
+static void on_stub_signal(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	const struct msg_stub_signal_req *req = msg;
+
+	on_signal(ctx, conn, rq,
+		  &(struct msg_pids_signal_req){ .cpid = req->cpid,
+						 .signo = req->signo,
+						 .value = req->value,
+						 .sender = req->sender,
+						 .by = req->by });
+}
+
 void pids_home_start(struct pids_home *home, struct service *svc)
 {
 	home->svc = svc;
@@ -342,4 +357,5 @@ void pids_home_start(struct pids_home *home, struct service *svc)
 	home->timer.data = home;
 	rpc_handle(svc->rpc, MSG_pids_watch, on_watch, home);
 	rpc_handle(svc->rpc, MSG_pids_signal, on_signal, home);
+	rpc_handle(svc->rpc, MSG_stub_signal, on_stub_signal, home);
 }

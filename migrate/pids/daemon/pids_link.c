@@ -385,6 +385,9 @@ static bool ask_for(struct pids_link *l, uint32_t pid, struct pids_question *q)
 {
 	struct pid_table one = l->table;
 
+	/* It has come with the job, and its stub outlives it for a moment. */
+	if (!pid_table_find(&l->table, pid) && is_known_at_home(l, pid))
+		return false;
 	one.nr = 0;
 	pid_table_copy_entry(&one, &l->table, pid);
 	return pid > 1 && watch(l, &one, pid, q);

@@ -95,7 +95,7 @@ static int make_table(const struct source *s, const struct pids_survey *survey, 
 	for (size_t i = 0; i < survey->nr_numbers; i++)
 		add_named(t, &view, survey->numbers[i]);
 	pid_table_fill(t, &view);
-	/* So no update adds the tree's own stub. */
+	/* So no update adds the tree's own stubs. */
 	for (size_t i = 0; i < s->tree.nr; i++)
 		t->since_ticks = MAX(t->since_ticks, s->tree.procs[i].start + 1);
 	return 0;
@@ -187,23 +187,6 @@ static void check_older_target(struct source *s, const struct pids_survey *named
 				    service_node_name(s->svc, s->p.target), e->pid);
 }
 
-static void check_waiters(struct source *s, const struct pids_survey *survey)
-{
-	const struct tree_waiters *own = &survey->blockers, *other = &survey->followers;
-
-	if (own->nr > 1 || (own->nr && !s->p.waiter_leaves))
-		source_fail(s, -EOPNOTSUPP,
-			    "process %d" WAITER_STAYS "%d in its arguments, which "
-			    "would seem to have ended: move process %d first, or wait until the "
-			    "child has ended",
-			    own->pid, own->child, own->pid);
-	if (other->nr)
-		source_warn(s,
-			    "process %d stays and can no longer follow its child %d: "
-			    "if it waits for that child, run it again under globalview",
-			    other->pid, other->child);
-}
-
 static void add_dependency(struct depends *d, const struct pid_table *t)
 {
 	depends_add(d, "pids", t->home, "the processes that it sees");
@@ -225,7 +208,6 @@ static void judge(struct source *s)
 
 	if (s->p.guest && !s->whole)
 		check_rest_of_job(s, &v->survey);
-	check_waiters(s, &v->survey);
 	if (v->survey.pty_with_lines >= 0)
 		source_warn(s,
 			    "a zero byte in the unread input of /dev/pts/%d would become an end of "

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Finds the pids in the arguments of a leaving tree, and of the processes that stay. */
+/* Finds the pids in the arguments of a leaving tree. */
 #ifndef CFS_MIGRATE_PIDS_SURVEY_H
 #define CFS_MIGRATE_PIDS_SURVEY_H
 
@@ -15,16 +15,9 @@ enum {
 	USER_PID_MIN = 300,
 };
 
-/* Processes that stay, and refer to a child of the tree. A child gets no stub. */
-struct tree_waiters {
-	size_t nr;
-	pid_t pid, child; /* the last one found */
-};
-
 struct pids_survey {
 	uint32_t numbers[TREE_NUMBERS_MAX]; /* in the tree's arguments */
 	size_t nr_numbers;
-	struct tree_waiters blockers, followers; /* which bring a refusal, and a warning */
 	int pty_with_lines; /* of plan_pty_with_lines() */
 };
 

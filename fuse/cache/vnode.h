@@ -15,8 +15,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "cluster/local/clean.h"
 #include "fuse/cache/ahead.h"
-#include "fuse/cache/clean.h"
 #include "fuse/cache/rights.h"
 #include "fuse/kernel/walk.h"
 #include "wire/message.h"

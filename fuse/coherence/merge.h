@@ -2,8 +2,8 @@
 /*
  * A page that programs can store into may lack a change of the file: another mount's, if no token
  * stands for the page, or that of a write(2) here which raced with its READ. A write-back of the
- * whole page would undo that change. So such pages have a clean copy (fuse/cache/clean.h), and the
- * server writes only the bytes that differ from it.
+ * whole page would undo that change. So such pages have a clean copy (cluster/local/clean.h), and
+ * the server writes only the bytes that differ from it.
  *
  * A file that one node uses in one way, by a mapping or by write(2), has no copies.
  */

@@ -141,8 +141,19 @@ void copy_begin(struct homefs *fs, struct node *n)
 	copy_want(fs, n);
 }
 
+static int put(int fd, const struct stores *s)
+{
+	return s->mask ? stores_write(fd, s) : file_write_all(fd, s->data, s->len, s->off);
+}
+
 void copy_write(struct homefs *fs, struct node *n, const struct wire_hattr *before, uint64_t off,
 		const void *data, size_t len)
+{
+	copy_store(fs, n, before, &(struct stores){ off, len, data, NULL });
+}
+
+void copy_store(struct homefs *fs, struct node *n, const struct wire_hattr *before,
+		const struct stores *s)
 {
 	struct copy *c = &n->copy;
 
@@ -154,13 +165,12 @@ void copy_write(struct homefs *fs, struct node *n, const struct wire_hattr *befo
 		copy_want(fs, n);
 	if (c->fd < 0 || !charge(fs, n))
 		return;
-	if (fs->fetching == n && fs->previous.is_complete &&
-	    (!len || file_write_all(fs->previous.fd, data, len, off)))
+	if (fs->fetching == n && fs->previous.is_complete && (!s->len || put(fs->previous.fd, s)))
 		copies_drop_previous(fs);
 	/* If others have written too, the copy stays the old version for the merge. */
 	if (attr_is_same_version(&c->of, before))
 		c->of = n->attr;
-	if (len ? file_write_all(c->fd, data, len, off) : ftruncate(c->fd, (off_t)n->attr.size))
+	if (s->len ? put(c->fd, s) : ftruncate(c->fd, (off_t)n->attr.size))
 		copy_drop(fs, n);
 	else if (!n->is_wanted)
 		copy_want(fs, n);

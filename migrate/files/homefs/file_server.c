@@ -25,6 +25,7 @@
 #include "migrate/files/lock_depot.h"
 #include "migrate/files/private.h"
 #include "migrate/files/sharing.h"
+#include "migrate/files/stores.h"
 #include "migrate/files/ticks.h"
 #include "migrate/files/watch/watch_feed.h"
 #include "migrate/process/rights.h"
@@ -479,6 +480,18 @@ static int do_write(struct call *c)
 	return wire_put_u64(c->out, &(uint64_t){ first.is_in_doubt });
 }
 
+static int do_store(struct call *c)
+{
+	const struct msg_home_file_req *req = c->req;
+	const uint8_t *data = req->data.p;
+	struct wire_hattr before = attr_of(c->fd);
+
+	if (req->len > FILE_DATA_MAX || req->data.len != req->len + STORES_MASK_SIZE(req->len))
+		return -EINVAL;
+	wire_put_hattr(c->out, &before);
+	return stores_write(c->fd, &(struct stores){ req->off, req->len, data, data + req->len });
+}
+
 static int do_sync(struct call *c)
 {
 	_cleanup_close_ int dir = c->req->handle ?
@@ -709,6 +722,7 @@ static const struct {
 	[FILE_KEEPS_LOCKS] = { do_keeps_locks, ON_FILE },
 	[FILE_RECLAIMED] = { do_reclaimed, 0 },
 	[FILE_SEEK] = { do_seek, ON_FILE },
+	[FILE_STORE] = { do_store, ON_FILE, IN_MODIFY },
 };
 
 static int find_file(struct call *c)

@@ -62,6 +62,8 @@ enum file_op {
 	FILE_KEEPS_LOCKS = 33, /* -ENOLCK: a reboot would free the locks on this file */
 	FILE_RECLAIMED = 34, /* len: the job, which has claimed all kept locks that it needs */
 	FILE_SEEK = 35, /* off; flags 1: SEEK_HOLE, else SEEK_DATA -> the offset */
+	/* See stores.h. Version 0.4.0 lacks it. */
+	FILE_STORE = 36, /* off, len; data: that many bytes, and their mask -> earlier attributes */
 	FILE_OPS,
 };
 

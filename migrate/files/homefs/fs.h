@@ -12,6 +12,7 @@
 #include <fuse_lowlevel.h>
 #include <stdatomic.h>
 
+#include "cluster/local/clean.h"
 #include "common/boot.h"
 #include "common/clock.h"
 #include "migrate/files/homefs/data_dirs.h"
@@ -19,6 +20,7 @@
 #include "migrate/files/homefs/homefs.h"
 #include "migrate/files/lock_table.h"
 #include "migrate/files/home.h"
+#include "migrate/files/stores.h"
 
 struct inode_key {
 	uint64_t dev, ino, btime, type;
@@ -67,6 +69,8 @@ struct node {
 	bool has_news; /* it has changed at home, and the job's inotify watches do not know */
 	uint64_t uncached_until_ms; /* a directory that the job may be about to watch */
 	struct copy copy;
+	struct clean_file clean; /* see mappings.c */
+	uint64_t written_serial; /* of the clean copies, after the last write(2) */
 	struct lock_table locks;
 	uint64_t impatient_until_ms; /* requests do not wait for the users at home until then */
 	uint64_t lock_handles[2]; /* hold the record locks and the flock(2) at home; 0: not open */
@@ -94,6 +98,12 @@ struct request {
 	bool must_wait;
 	bool is_again; /* home may have executed it before the connection broke */
 	uint64_t append_at; /* the file's size before the first attempt */
+};
+
+/* Dirty pages that the second thread has the kernel write. Initialise with zeros. */
+struct write_back {
+	atomic_bool is_done;
+	unsigned rounds;
 };
 
 struct homefs;
@@ -150,6 +160,9 @@ struct homefs {
 	unsigned poll_from; /* the open file that is polled next */
 	struct lock_waiter *waiters;
 	struct seek *seeks; /* see holes.c */
+	struct clean_pages clean;
+	struct write_back trim;
+	uint64_t trim_serial; /* the kernel is dropping the pages up to this one; 0: it is not */
 	int notices; /* the pipe to the second thread */
 	pthread_t notify_thread;
 	struct watching *watching;
@@ -211,16 +224,13 @@ bool callers_is_outsider(const struct homefs *fs);
 /* Has this thread got a fatal signal, or is it gone? */
 bool callers_is_killed(pid_t thread);
 
-/* ---- copy_drop.c ---- */
+/* ---- nodes.c ---- */
 
 void copy_drop(struct homefs *fs, struct node *n);
 /* Discards the earlier copy of the file that is being fetched. */
 void copies_drop_previous(struct homefs *fs);
 /* The same, and no file is being fetched afterwards. */
 void copies_end_fetch(struct homefs *fs);
-
-/* ---- nodes.c ---- */
-
 struct node *node_of(fuse_req_t req, fuse_ino_t ino);
 struct node *node_at(const struct homefs *fs, const char *path);
 /* 0 or -errno. */
@@ -288,6 +298,9 @@ void copy_begin(struct homefs *fs, struct node *n);
 /* Repeats on the copy a change that turned the version BEFORE into N's. */
 void copy_write(struct homefs *fs, struct node *n, const struct wire_hattr *before, uint64_t off,
 		const void *data, size_t len);
+/* The same for stores into a mapping. */
+void copy_store(struct homefs *fs, struct node *n, const struct wire_hattr *before,
+		const struct stores *s);
 /* Sets the limit for all copies, which is higher while home is drained. */
 void copies_set_limit(struct homefs *fs, bool is_drained);
 /* Stops fetching, and goes back to the earlier copy of that file. */
@@ -346,8 +359,8 @@ void locks_flush(struct homefs *fs, const struct open_file *f, uint64_t owner);
 void locks_close(struct homefs *fs, const struct open_file *f);
 /* Takes N's locks on a new connection. HAS_CHANGED: somebody wrote to it meanwhile. */
 int locks_retake(struct homefs *fs, struct node *n, bool has_changed);
-/* Retries the requests that wait. */
-void locks_retry(struct homefs *fs);
+/* Retries the requests that wait. True: one of them waits only for a write-back. */
+bool locks_retry(struct homefs *fs);
 /* Keeps the processes at home out of the mapped databases that the job came with. */
 void locks_guard_databases(struct homefs *fs);
 int locks_query(const struct open_file *f, struct homefs_lock_query *q);
@@ -358,12 +371,28 @@ int locks_are_kept(struct homefs *fs, const struct open_file *f);
 /* Answers HOMEFS_IOCTL_OPENED. */
 int locks_database_opened(struct homefs *fs, struct open_file *f);
 
+/* ---- mappings.c ---- */
+
+/* Can N have a mapping into which the job stores? */
+bool mappings_are_possible(const struct node *n);
+/* A read or a write(2) has put bytes into the kernel's pages. */
+void mappings_note_read(struct homefs *fs, struct node *n, const struct clean_fill *fill);
+void mappings_note_write(struct homefs *fs, struct node *n, uint64_t off, struct wire_blob data);
+/* Sends home what the job has stored into the pages DATA. 0 or -errno. */
+int mappings_write_back(struct homefs *fs, struct open_file *f, uint64_t off,
+			struct wire_blob data);
+/* Have the requests of W been handled? */
+bool mappings_are_written(const struct homefs *fs, struct write_back *w);
+/* If the clean copies take too much memory, makes the kernel drop its pages, and frees them. */
+void mappings_trim(struct homefs *fs, bool may_begin);
+
 /* ---- notify.c ---- */
 
 int notify_start(struct homefs *fs);
 void notify_stop(struct homefs *fs);
 /* Drops N's cached pages, and then answers REQ with success. Either may be NULL. */
 void notify_invalidate(struct homefs *fs, const struct node *n, fuse_req_t req);
+void notify_invalidate_range(struct homefs *fs, const struct node *n, uint64_t off, size_t len);
 /* Has N's dirty pages written, and then sets *DONE. False: it never will. */
 bool notify_write_back(struct homefs *fs, const struct node *n, atomic_bool *done);
 /* A line for the node's log, which the user is shown when the job ends. */

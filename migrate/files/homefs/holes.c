@@ -4,7 +4,6 @@
  * asks, and home would take the dirty pages for holes. So if the file can have such pages, the
  * request waits until the second thread (notify.c) has had them written.
  */
-#include <fcntl.h>
 #include <unistd.h>
 #include <utlist.h>
 
@@ -41,16 +40,6 @@ static void reply(const struct seek *s, int status, uint64_t off)
 		fuse_reply_lseek(s->req, (off_t)off);
 }
 
-static bool may_have_dirty_pages(const struct node *n)
-{
-	const struct open_file *f;
-
-	DL_FOREACH(n->files, f)
-		if ((f->flags & O_ACCMODE) == O_RDWR)
-			return true;
-	return false;
-}
-
 static void op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence,
 		     struct fuse_file_info *fi)
 {
@@ -62,7 +51,7 @@ static void op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence,
 	struct homefs *fs = homefs_of(req);
 	struct seek *later;
 
-	if (!may_have_dirty_pages(node_of(req, ino))) {
+	if (!mappings_are_possible(node_of(req, ino))) {
 		uint64_t found = 0;
 		const int r = ask(fs, &now, &found);
 

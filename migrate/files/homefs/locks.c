@@ -34,6 +34,8 @@ struct lock_waiter {
 	struct file_lock lock;
 	bool blocks;
 	uint64_t since_ms;
+	bool writes_back; /* it begins when the stores into the mappings are at home */
+	struct write_back stores;
 	struct lock_waiter *prev, *next;
 };
 
@@ -399,11 +401,18 @@ static int try_once(struct homefs *fs, struct node *n, const struct file_lock *l
 	return r;
 }
 
+/* May N's locks guard a mapping that others use too? A database has its users on one node. */
+static bool may_guard_mapping(const struct homefs *fs, const struct node *n)
+{
+	return n->clean.pages && !n->is_database && !n->is_lmdb && !fs->is_restoring &&
+	       !home_is_awaited(fs);
+}
+
 /* False: W has to wait. Else it is answered. */
 static bool serve(struct homefs *fs, const struct lock_waiter *w)
 {
 	struct node *n = w->node;
-	bool is_first = !n->locks.nr;
+	const bool is_stale = !n->locks.nr || may_guard_mapping(fs, n);
 	const bool is_refused = !w->blocks && !fs->is_restoring && lmdb_asks_if_last(n, &w->lock);
 	int r = is_refused ? -EAGAIN : try_once(fs, n, &w->lock);
 
@@ -424,8 +433,8 @@ static bool serve(struct homefs *fs, const struct lock_waiter *w)
 		fuse_reply_err(w->req, is_disconnected(r) ? EIO : -r);
 	/* What others wrote before the lock must be read. The answer follows all earlier notices.
 	 */
-	else if (is_first || n->is_database)
-		notify_invalidate(fs, is_first && !fs->is_restoring ? n : NULL, w->req);
+	else if (is_stale || n->is_database)
+		notify_invalidate(fs, is_stale && !fs->is_restoring ? n : NULL, w->req);
 	else
 		fuse_reply_err(w->req, 0);
 	return true;
@@ -468,41 +477,79 @@ static bool is_deadlock(const struct homefs *fs, const struct lock_waiter *last)
 	return false;
 }
 
-void locks_retry(struct homefs *fs)
+static bool has_flock(const struct node *n, const struct file_lock *l)
+{
+	for (size_t i = 0; i < n->locks.nr; i++)
+		if (n->locks.v[i].is_flock && n->locks.v[i].owner == l->owner &&
+		    n->locks.v[i].type == l->type)
+			return true;
+	return false;
+}
+
+/* As serve(). flock(2) gives up the old lock before it converts it, also at home. */
+static bool begin(struct homefs *fs, const struct lock_waiter *w)
+{
+	if (w->lock.type == F_UNLCK || (w->lock.is_flock && !has_flock(w->node, &w->lock)))
+		release(fs, w->node, w->lock);
+	if (w->lock.type != F_UNLCK)
+		return serve(fs, w);
+	fuse_reply_err(w->req, 0);
+	return true;
+}
+
+/* As serve(). */
+static bool retry(struct homefs *fs, struct lock_waiter *w)
+{
+	if (w->writes_back) {
+		w->writes_back = !mappings_are_written(fs, &w->stores);
+		return !w->writes_back && begin(fs, w);
+	}
+	if (fuse_req_interrupted(w->req))
+		fuse_reply_err(w->req, EINTR);
+	else if (is_deadlock(fs, w))
+		fuse_reply_err(w->req, EDEADLK);
+	else
+		return serve(fs, w);
+	return true;
+}
+
+bool locks_retry(struct homefs *fs)
 {
 	struct lock_waiter *w, *next;
+	bool writes_back = false;
 
 	DL_FOREACH_SAFE(fs->waiters, w, next) {
-		if (fuse_req_interrupted(w->req))
-			fuse_reply_err(w->req, EINTR);
-		else if (is_deadlock(fs, w))
-			fuse_reply_err(w->req, EDEADLK);
-		else if (!serve(fs, w))
+		if (!retry(fs, w)) {
+			writes_back |= w->writes_back;
 			continue;
+		}
 		DL_DELETE(fs->waiters, w);
 		free(w);
 	}
+	return writes_back;
 }
 
+/* Any request can give up a lock, and the next holder must find what was stored under it. */
 static void request(fuse_req_t req, struct node *n, struct file_lock lock, bool blocks)
 {
-	struct lock_waiter first = { req, n, lock, blocks, monotonic_ms(), NULL, NULL }, *w;
+	struct lock_waiter *w = malloc(sizeof(*w));
 	struct homefs *fs = homefs_of(req);
 
-	if (lock.type == F_UNLCK) {
-		release(fs, n, lock);
-		reply_error(req, 0);
-		return;
-	}
-	if (serve(fs, &first))
-		return;
-	w = home_is_awaited(fs) ? NULL : malloc(sizeof(*w));
 	if (!w) {
-		reply_error(req, home_is_awaited(fs) ? ERESTART : ENOLCK);
+		reply_error(req, ENOLCK);
 		return;
 	}
-	*w = first;
-	DL_APPEND(fs->waiters, w);
+	*w = (struct lock_waiter){ req, n, lock, blocks, .since_ms = monotonic_ms() };
+	w->writes_back = n->locks.nr && may_guard_mapping(fs, n) &&
+			 notify_write_back(fs, n, &w->stores.is_done);
+	if (!w->writes_back && begin(fs, w)) {
+		free(w);
+	} else if (home_is_awaited(fs)) {
+		free(w);
+		reply_error(req, ERESTART);
+	} else {
+		DL_APPEND(fs->waiters, w);
+	}
 }
 
 static struct file_lock lock_of(const struct fuse_file_info *fi, const struct flock *range)
@@ -533,28 +580,15 @@ static void op_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, 
 	request(req, n, lock, blocks);
 }
 
-static bool has_flock(const struct node *n, const struct file_lock *l)
-{
-	for (size_t i = 0; i < n->locks.nr; i++)
-		if (n->locks.v[i].is_flock && n->locks.v[i].owner == l->owner &&
-		    n->locks.v[i].type == l->type)
-			return true;
-	return false;
-}
-
 static void op_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, int how)
 {
 	struct flock all = { .l_type = how & LOCK_UN ? F_UNLCK :
 				       how & LOCK_EX ? F_WRLCK :
 						       F_RDLCK };
 	struct file_lock lock = lock_of(fi, &all);
-	struct node *n = node_of(req, ino);
 
 	lock.is_flock = true;
-	/* flock(2) gives up the old lock before it converts it, also at home. */
-	if (!has_flock(n, &lock))
-		release(homefs_of(req), n, lock);
-	request(req, n, lock, !(how & LOCK_NB));
+	request(req, node_of(req, ino), lock, !(how & LOCK_NB));
 }
 
 static void op_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *range)

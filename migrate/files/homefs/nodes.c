@@ -85,6 +85,31 @@ static void set_path(struct homefs *fs, struct node *n, char *path)
 		HASH_ADD_KEYPTR(by_path, fs->paths, path, strlen(path), n);
 }
 
+void copies_drop_previous(struct homefs *fs)
+{
+	if (fs->previous.is_complete)
+		close(fs->previous.fd);
+	fs->previous.is_complete = false;
+}
+
+void copies_end_fetch(struct homefs *fs)
+{
+	copies_drop_previous(fs);
+	fs->fetching = NULL;
+}
+
+void copy_drop(struct homefs *fs, struct node *n)
+{
+	if (fs->fetching == n)
+		copies_end_fetch(fs);
+	if (n->copy.fd < 0)
+		return;
+	close(n->copy.fd);
+	fs->copy_bytes -= n->copy.cost;
+	fs->nr_copies--;
+	n->copy = (struct copy){ .fd = -1, .due_ms = n->copy.due_ms };
+}
+
 static void node_free(struct homefs *fs, struct node *n)
 {
 	copy_drop(fs, n);
@@ -93,6 +118,7 @@ static void node_free(struct homefs *fs, struct node *n)
 		HASH_DELETE(by_inode, fs->inodes, n);
 	DL_DELETE(fs->nodes, n);
 	lock_table_release(&n->locks);
+	clean_dropped(&fs->clean, &n->clean, UINT64_MAX);
 	free(n->target);
 	free(n->old_path);
 	free(n);
@@ -346,4 +372,5 @@ void nodes_release(struct homefs *fs)
 			free(f);
 		node_free(fs, n);
 	}
+	clean_pages_release(&fs->clean);
 }

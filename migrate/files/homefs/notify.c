@@ -15,6 +15,7 @@
 
 struct notice {
 	fuse_ino_t ino; /* 0: none */
+	off_t off, len; /* len 0: to the end */
 	fuse_req_t req;
 	atomic_bool *done;
 };
@@ -31,7 +32,7 @@ static void *run(void *arg)
 
 	while (read(self->pipe, &n, sizeof(n)) == sizeof(n)) {
 		if (n.ino)
-			fuse_lowlevel_notify_inval_inode(self->fs->session, n.ino, 0, 0);
+			fuse_lowlevel_notify_inval_inode(self->fs->session, n.ino, n.off, n.len);
 		if (n.req)
 			fuse_reply_err(n.req, 0);
 		if (n.done)
@@ -75,6 +76,11 @@ void notify_invalidate(struct homefs *fs, const struct node *n, fuse_req_t req)
 {
 	if (!post(fs, (struct notice){ .ino = (uintptr_t)n, .req = req }) && req)
 		fuse_reply_err(req, EIO);
+}
+
+void notify_invalidate_range(struct homefs *fs, const struct node *n, uint64_t off, size_t len)
+{
+	post(fs, (struct notice){ .ino = (uintptr_t)n, .off = (off_t)off, .len = (off_t)len });
 }
 
 /* The kernel writes a dirty page before it drops it. */

@@ -42,6 +42,8 @@ static void detach(struct homefs *fs, struct open_file *f)
 	backend_close(fs, f);
 	DL_DELETE(n->files, f);
 	free(f);
+	if (!mappings_are_possible(n))
+		clean_dropped(&fs->clean, &n->clean, UINT64_MAX);
 	node_put(fs, n);
 }
 
@@ -136,6 +138,9 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	n->cached = n->attr;
 	fi->keep_cache = !node_take_doubt(n, &a) && attr_is_same_version(&cached, &n->attr) &&
 			 cached.ctime == n->attr.ctime;
+	/* The pages that are cached so far have no clean copies. */
+	if ((fi->flags & O_ACCMODE) == O_RDWR && !mappings_are_possible(n))
+		fi->keep_cache = false;
 	attach(fs, TAKE_PTR(f), n, fi);
 	if (fi->flags & O_TRUNC)
 		copy_begin(fs, n);
@@ -198,9 +203,17 @@ static void op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_
 	}
 }
 
+/* Only a request that bypasses the kernel's pages names an owner of locks. */
+static bool is_in_pages(const struct fuse_file_info *fi)
+{
+	return !fi->lock_owner;
+}
+
 static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 		    struct fuse_file_info *fi)
 {
+	struct clean_fill fill = { (uint64_t)off, size,
+				   .thread = (uint32_t)fuse_req_ctx(req)->pid };
 	struct answer a;
 	int r = backend_call_on(homefs_of(req), node_of(req, ino), open_file_of(fi),
 				(struct msg_home_file_req){
@@ -213,10 +226,15 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 
 	if (!r && !off)
 		pid_files_read(homefs_of(req), node_of(req, ino), a.data.p, len);
-	if (r || len > size)
+	if (r || len > size) {
 		reply_error(req, r ? -r : EIO);
-	else
-		fuse_reply_buf(req, unmasked ? unmasked : (const char *)a.data.p, len);
+		return;
+	}
+	fill.data = (struct wire_blob){ unmasked ? unmasked : (const char *)a.data.p,
+					(uint32_t)len };
+	if (is_in_pages(fi))
+		mappings_note_read(homefs_of(req), node_of(req, ino), &fill);
+	fuse_reply_buf(req, fill.data.p, len);
 }
 
 /* The kernel tells only a later msync(2) or close(2) on this node, and drops the page. */
@@ -243,12 +261,31 @@ static void check_repeated_append(const struct homefs *fs, const struct node *n,
 			  ESCAPED_PATH(n->path ? n->path : "(deleted)"), at);
 }
 
-static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off,
-		     struct fuse_file_info *fi)
+static void reply_written(fuse_req_t req, const struct open_file *f, size_t len)
+{
+	f->node->is_unsynced |= f->where == OPEN_AT_HOME;
+	f->node->written_ms = monotonic_ms();
+	fuse_reply_write(req, len);
+}
+
+static void write_back(fuse_req_t req, struct open_file *f, uint64_t off, struct wire_blob data)
+{
+	const int r = mappings_write_back(homefs_of(req), f, off, data);
+
+	if (r && r != -ERESTART)
+		report_lost_page(homefs_of(req), f->node, r);
+	if (r)
+		reply_error(req, -r);
+	else
+		reply_written(req, f, data.len);
+}
+
+static void write_through(fuse_req_t req, const char *buf, size_t size, off_t off,
+			  struct fuse_file_info *fi)
 {
 	struct homefs *fs = homefs_of(req);
-	struct node *n = node_of(req, ino);
-	bool appends = fi->flags & O_APPEND && !fi->writepage;
+	struct node *n = open_file_of(fi)->node;
+	bool appends = fi->flags & O_APPEND;
 	uint64_t end = fs->request.is_again ? fs->request.append_at : n->attr.size;
 	_cleanup_free_ char *masked = lmdb_translate(n, (uint64_t)off, buf, size,
 						     LMDB_MASKED_MAGIC);
@@ -266,20 +303,28 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 	r = backend_call_on(fs, n, open_file_of(fi), change, &a);
 	if (r || wire_get_hattr(&a.data, &before) || wire_get_u64(&a.data, &at) ||
 	    wire_get_u64(&a.data, &len) || len > size) {
-		r = r ? r : -EIO;
-		if (fi->writepage && r != -ERESTART)
-			report_lost_page(fs, n, r);
-		reply_error(req, -r);
+		reply_error(req, r ? -r : EIO);
 		return;
 	}
 	if (appends && fs->request.is_again)
 		check_repeated_append(fs, n, &a.data, at);
-	n->is_unsynced |= open_file_of(fi)->where == OPEN_AT_HOME;
-	n->written_ms = monotonic_ms();
+	if (is_in_pages(fi))
+		mappings_note_write(fs, n, (uint64_t)off, (struct wire_blob){ buf, (uint32_t)len });
 	copy_write(fs, n, &before, at, change.data.p, len);
 	if (!at)
 		pid_files_written(fs, n, buf, len);
-	fuse_reply_write(req, len);
+	reply_written(req, open_file_of(fi), len);
+}
+
+static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off,
+		     struct fuse_file_info *fi)
+{
+	(void)ino;
+	if (fi->writepage)
+		write_back(req, open_file_of(fi), (uint64_t)off,
+			   (struct wire_blob){ buf, (uint32_t)size });
+	else
+		write_through(req, buf, size, off, fi);
 }
 
 static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
@@ -324,10 +369,12 @@ static void op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, of
 	int r = backend_call_on(fs, n, open_file_of(fi), change, &a);
 
 	r = r ? r : wire_get_hattr(&a.data, &before);
-	if (!r && mode & ~FALLOC_FL_KEEP_SIZE)
+	if (!r && mode & ~FALLOC_FL_KEEP_SIZE) {
+		clean_zeroed(&n->clean, change.off, change.len);
 		copy_drop(fs, n);
-	else if (!r)
+	} else if (!r) {
 		copy_write(fs, n, &before, 0, NULL, 0);
+	}
 	reply_error(req, -r);
 }
 

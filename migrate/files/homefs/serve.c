@@ -14,7 +14,7 @@
 #include "migrate/files/homefs/fs.h"
 #include "migrate/files/homefs/watching.h"
 
-enum { TICK_MS = 500, LOCK_RETRY_MS = 20, RESTORE_POLL_MS = 10, SEEK_POLL_MS = 1 };
+enum { TICK_MS = 500, LOCK_RETRY_MS = 20, RESTORE_POLL_MS = 10, WRITE_BACK_POLL_MS = 1 };
 enum { WATCHED_PER_TICK = 64, TICKS_PER_SURVEY = 4 };
 /* Reads ahead that wait for home must not hold up the writes and closes of a killed process. */
 enum { BACKGROUND_MAX = 4096 };
@@ -202,10 +202,12 @@ static void tick(struct homefs *fs)
 /* Returns how long the loop may sleep. */
 static int work(struct homefs *fs, uint64_t *tick_ms)
 {
+	bool writes_back;
 	int sleep_ms;
 
 	check_restored(fs);
-	locks_retry(fs);
+	writes_back = locks_retry(fs);
+	mappings_trim(fs, monotonic_ms() >= *tick_ms);
 	if (monotonic_ms() >= *tick_ms) {
 		tick(fs);
 		*tick_ms = monotonic_ms() + TICK_MS;
@@ -221,8 +223,8 @@ static int work(struct homefs *fs, uint64_t *tick_ms)
 		return 0;
 	if (fs->copied_req)
 		fuse_reply_ioctl(TAKE_PTR(fs->copied_req), 0, NULL, 0);
-	if (fs->seeks && !home_is_awaited(fs))
-		return SEEK_POLL_MS;
+	if ((fs->seeks || writes_back) && !home_is_awaited(fs))
+		return WRITE_BACK_POLL_MS;
 	if (fs->is_restoring)
 		return RESTORE_POLL_MS;
 	return MIN(sleep_ms, fs->waiters ? LOCK_RETRY_MS : TICK_MS);
@@ -293,6 +295,7 @@ int homefs_serve(const struct homefs_conf *conf)
 		.job = conf->job,
 		.layers = conf->layers,
 		.is_restoring = true,
+		.clean.keeps_all = true,
 		.copy_max = PRIVATE_MAX,
 		.is_offline = homefs_has(conf->layers, HOMEFS_OFFLINE),
 	};

@@ -2,10 +2,11 @@
 /*
  * Clean copies of the kernel's pages: what a page holds apart from stores through a mapping. The
  * kernel writes back whole pages. With the clean copy the server can tell the stored bytes from
- * the others, which may be out of date. fuse/coherence/merge.h decides which pages get a copy.
+ * the others, which may be out of date. fuse/coherence/merge.h and cfs-home decide which pages
+ * get a copy.
  */
-#ifndef CFS_FUSE_CLEAN_H
-#define CFS_FUSE_CLEAN_H
+#ifndef CFS_CLUSTER_CLEAN_H
+#define CFS_CLUSTER_CLEAN_H
 
 #include <stdbool.h>
 
@@ -26,6 +27,7 @@ struct clean_pages {
 	struct table table;
 	struct clean_page *by_age;
 	uint64_t serial; /* counts the events that may have put a page into the kernel's cache */
+	bool keeps_all; /* also beyond CLEAN_BYTES_MAX */
 };
 
 /* Frees all copies, without looking at their files. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* One hash table has the copies of all files. Without memory a page simply gets no copy. */
-#include "fuse/cache/clean.h"
+#include "cluster/local/clean.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -69,7 +69,7 @@ static struct clean_page *page_new(struct clean_pages *all, struct clean_file *f
 {
 	struct clean_page *page;
 
-	if (all->table.nr >= CLEAN_BYTES_MAX / page_size())
+	if (!all->keeps_all && all->table.nr >= CLEAN_BYTES_MAX / page_size())
 		page_free(all, all->by_age);
 	page = malloc(sizeof(*page) + page_size());
 	if (!page)

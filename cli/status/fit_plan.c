@@ -338,9 +338,18 @@ static uint64_t size_of(const struct play *p, struct search *s)
 	return size.own;
 }
 
+/* A replica that lies on the wrong class already can stay there, so that refuses no other change.
+ */
+static enum disk_class new_class(const struct play *p, const struct config_fs *fs)
+{
+	const struct config_fs *present = &p->facts->config->fs[fs - p->c->fs];
+
+	return config_fs_class(fs) == config_fs_class(present) ? CLASS_ANY : config_fs_class(fs);
+}
+
 static void place_replicas(struct play *p, const struct config_fs *fs)
 {
-	const enum disk_class wanted = config_fs_class(fs);
+	const enum disk_class wanted = new_class(p, fs);
 	const bool grows = fs->spread != SPREAD_ON && load_of(p, fs)->moving;
 	const size_t due = placement_due(&p->placement, fs);
 	uint32_t leaving[CONFIG_MEMBERS_MAX] = { 0 };

@@ -220,6 +220,14 @@ Test(fit_plan, a_class_takes_no_replica_into_the_rack_of_another)
 	cr_assert(!fits() && strstr(plan.why, "in a rack without its other replicas"));
 }
 
+Test(fit_plan, a_class_without_disks_refuses_no_other_change)
+{
+	spread(20);
+	c->fs->storage[STORAGE_CLASS] = CLASS_SSD;
+	begin()->spread = SPREAD_OFF;
+	cr_assert(fits());
+}
+
 Test(fit_plan, a_drain_needs_one_disk_for_each_replica)
 {
 	spread(55);

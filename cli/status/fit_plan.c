@@ -248,11 +248,20 @@ static bool may_get(const struct play *p, const struct search *s, const struct c
 	       !config_fs_occupies(p->c, s->fs, n->id);
 }
 
-/* No replica gives up a rack of its own for the sake of its class. */
-static bool crowds_rack(const struct play *p, const struct search *s, uint32_t from, uint32_t to)
+/* No replica gives up a rack of its own for the sake of its class. Others may leave theirs first.
+ */
+static bool crowds_rack(const struct play *p, const struct search *s, uint32_t from,
+			const struct config_node *to)
 {
-	return s->disk_class &&
-	       config_rack_mates(p->c, s->fs, to, from) > config_rack_mates(p->c, s->fs, from, 0);
+	unsigned mates = s->disk_class ? config_rack_mates(p->c, s->fs, to->id, from) : 0;
+
+	for (size_t i = 0; mates && i < s->fs->nr_members; i++) {
+		const struct config_node *n = config_node_by_id(p->c, s->fs->members[i]);
+
+		mates -= n && n->id != from && !strcmp(n->rack, to->rack) &&
+			 !config_node_has_class(n, s->disk_class);
+	}
+	return mates > config_rack_mates(p->c, s->fs, from, 0);
 }
 
 /* The leader knows the size only of data volumes, and a node that loses a disk knows none. */
@@ -277,7 +286,7 @@ static void place_elsewhere(struct play *p, struct search *s, uint32_t from, uin
 		uint64_t there;
 		struct disk *d = may_get(p, s, n) ? best_disk(p, s, n->id, false, &there) : NULL;
 
-		if (d && there > s->bytes && crowds_rack(p, s, from, n->id)) {
+		if (d && there > s->bytes && crowds_rack(p, s, from, n)) {
 			where = "on a disk of its class in a rack without its other replicas";
 			continue;
 		}

@@ -218,6 +218,14 @@ Test(fit_plan, a_class_takes_no_replica_into_the_rack_of_another)
 	strcpy(c->nodes[2].rack, "right");
 	begin()->storage[STORAGE_CLASS] = CLASS_SSD;
 	cr_assert(!fits() && strstr(plan.why, "in a rack without its other replicas"));
+	/* The replica in that rack has to leave too. */
+	json_object_set_new(json_array_get(disks, 0), "class", json_string("hdd"));
+	json_object_set_new(json_array_get(disks, 3), "class", json_string("ssd"));
+	c->nodes[0].classes = 1 << CLASS_HDD;
+	c->nodes[3].classes = 1 << CLASS_SSD;
+	set_free(3, 50);
+	begin()->storage[STORAGE_CLASS] = CLASS_SSD;
+	cr_assert(fits());
 }
 
 Test(fit_plan, a_class_without_disks_refuses_no_other_change)

@@ -3,7 +3,7 @@
 #include "common/proc.h"
 #include "migrate/guest/away_check.h"
 #include "migrate/files/daemon/guest_home.h"
-#include "migrate/process/pins.h"
+#include "migrate/guest/pins.h"
 #include "migrate/service.h"
 
 #include <errno.h>

@@ -14,7 +14,7 @@
 #include "migrate/balance/mobility_transfer.h"
 #include "migrate/move/source_state.h"
 #include "migrate/process/mobility.h"
-#include "migrate/process/pins.h"
+#include "migrate/guest/pins.h"
 #include "migrate/process/rights.h"
 
 /* ---- reading ---- */

@@ -14,7 +14,7 @@
 #include "common/input.h"
 #include "common/proc.h"
 #include "migrate/process/own_programs.h"
-#include "migrate/process/pins.h"
+#include "migrate/guest/pins.h"
 #include "migrate/process/tree.h"
 
 enum { LOOKS = 3, LOOK_PAUSE_US = 4000 };

@@ -24,7 +24,7 @@
 #include "migrate/deputy/deputy.h"
 #include "migrate/deputy/inject.h"
 #include "migrate/dump/saved_signals.h"
-#include "migrate/move/record.h"
+#include "migrate/plan/record.h"
 #include "migrate/plan/plan.h"
 #include "migrate/process/rights.h"
 #include "migrate/deputy/stub.h"

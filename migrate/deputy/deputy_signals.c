@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "cluster/local/cpid.h"
-#include "common/boot.h"
 #include "common/clock.h"
 #include "common/proc.h"
 #include "migrate/job/chan.h"
@@ -15,8 +14,6 @@
 
 /* Only a signal that was sent to the watcher alone normally waits this long. */
 #define SECOND_REPORT_MS 500
-/* systemd signals the sessions at the same moment as it starts cfs-shutdown. */
-#define SHUTDOWN_LAG_MS 1000
 
 static uint64_t bit_of(uint32_t signo)
 {
@@ -24,23 +21,6 @@ static uint64_t bit_of(uint32_t signo)
 }
 
 /* ---- passing on ---- */
-
-void deputy_signals_exit_at_shutdown(struct deputy *d, uint32_t signo)
-{
-	struct deputy_signals *s = &d->signals;
-	const uint64_t now = monotonic_ms();
-
-	if ((signo != SIGTERM && signo != SIGHUP && signo != SIGKILL) || !s->job_outlives_node(d))
-		return;
-	if (signo != SIGKILL && now > s->running_at + SHUTDOWN_LAG_MS &&
-	    !access("/run/systemd/system", F_OK)) {
-		while (!machine_is_stopping() && monotonic_ms() < now + SHUTDOWN_LAG_MS)
-			usleep(20000);
-		s->running_at = monotonic_ms();
-	}
-	if (machine_is_stopping())
-		exit(0);
-}
 
 static void on_timeout(uv_timer_t *t);
 

@@ -30,7 +30,7 @@
 #include "migrate/job/file_report.h"
 #include "migrate/move/author.h"
 #include "migrate/move/cpu_check.h"
-#include "migrate/move/former_groups.h"
+#include "migrate/dump/former_groups.h"
 #include "migrate/move/load_files.h"
 #include "migrate/move/substitutes.h"
 #include "migrate/plan/files.h"

@@ -15,7 +15,7 @@
 #include "migrate/move/source_depends.h"
 #include "migrate/move/source_internal.h"
 #include "migrate/process/mobility.h"
-#include "migrate/process/pins.h"
+#include "migrate/guest/pins.h"
 
 #define LOOKS_MAX 2 /* more */
 #define LOOK_AGAIN_US 50000

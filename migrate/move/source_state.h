@@ -10,7 +10,7 @@
 #include "migrate/guest/move.h"
 #include "migrate/guest/progress.h"
 #include "migrate/guest/warnings.h"
-#include "migrate/move/record.h"
+#include "migrate/plan/record.h"
 #include "migrate/move/source.h"
 #include "migrate/move/transfer.h"
 #include "migrate/plan/plan.h"

@@ -13,7 +13,7 @@
 
 #include "common/bytes.h"
 #include "migrate/dump/images.h"
-#include "migrate/move/record.h"
+#include "migrate/plan/record.h"
 
 static void write_file(const char *dir, const char *name, size_t len, int fill)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "migrate/move/record.h"
+#include "migrate/plan/record.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A record is an empty file named by the pid and the start time. */
-#include "migrate/process/pins.h"
+#include "migrate/guest/pins.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "migrate/move/former_groups.h"
+#include "migrate/dump/former_groups.h"
 
 #include <errno.h>
 #include <fcntl.h>

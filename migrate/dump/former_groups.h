@@ -3,8 +3,8 @@
  * A checkpoint has the groups of its processes. Its user may have left some since, and a restart
  * must not give those back. Blocking.
  */
-#ifndef CFS_MIGRATE_MOVE_FORMER_GROUPS_H
-#define CFS_MIGRATE_MOVE_FORMER_GROUPS_H
+#ifndef CFS_MIGRATE_DUMP_FORMER_GROUPS_H
+#define CFS_MIGRATE_DUMP_FORMER_GROUPS_H
 
 #include "migrate/process/rights.h"
 

@@ -3,8 +3,8 @@
  * Root's pins of other users' processes. A user can change the settings of mobility.h, which are in
  * a limit of the process. So the node also has a record of each such pin, in its run directory.
  */
-#ifndef CFS_MIGRATE_PROCESS_PINS_H
-#define CFS_MIGRATE_PROCESS_PINS_H
+#ifndef CFS_MIGRATE_GUEST_PINS_H
+#define CFS_MIGRATE_GUEST_PINS_H
 
 #include "migrate/process/tree.h"
 

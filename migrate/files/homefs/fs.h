@@ -44,8 +44,7 @@ struct node {
 	struct inode_key key; /* type 0: not in the table by inode */
 	struct wire_hattr attr; /* as last seen */
 	struct wire_hattr cached; /* the version whose pages the kernel may have */
-	bool is_doubtful; /* those pages may miss a change that has left the times alone (ticks.h)
-			   */
+	bool is_doubtful; /* those may miss a change that has left the times alone (ticks.h) */
 	uint16_t nr_doubts;
 	uint64_t ino; /* what stat(2) shows */
 	uint64_t lookups;
@@ -328,29 +327,6 @@ void holes_add_ops(struct fuse_lowlevel_ops *ops);
 void holes_resume(struct homefs *fs);
 void holes_end_killed(struct homefs *fs);
 
-/* ---- lmdb.c ---- */
-
-/* Sets `is_lmdb` if the request L shows that N is such a file. */
-void lmdb_recognise(struct homefs *fs, struct node *n, const struct file_lock *l);
-/* Is L the lock that each user of the environment holds? */
-bool lmdb_is_use(const struct node *n, const struct file_lock *l);
-/* Does the job hold any lock on that byte? */
-bool lmdb_is_locked(const struct node *n);
-/*
- * Does a user ask with L whether it is the last? LMDB 0.9.31 then destroys the mutexes, which a
- * process that waits at home would go on to use. So the answer is always no.
- */
-bool lmdb_asks_if_last(const struct node *n, const struct file_lock *l);
-/* The job has got that lock. WAS_LOCKED: lmdb_is_locked() before. */
-void lmdb_begin_use(struct homefs *fs, struct node *n, bool was_locked);
-/* Makes home's file agree with `is_masked`. */
-void lmdb_write_magic(struct homefs *fs, struct node *n);
-/* An allocated copy of DATA with MAGIC, if it is the start of a masked file. Else NULL. */
-void *lmdb_translate(const struct node *n, uint64_t off, const void *data, size_t len,
-		     uint32_t magic);
-/* The environment's data file, or NULL. */
-struct node *lmdb_data_of(const struct homefs *fs, const struct node *n);
-
 /* ---- locks.c ---- */
 
 void locks_add_ops(struct fuse_lowlevel_ops *ops);
@@ -370,21 +346,6 @@ int locks_offer(struct homefs *fs, struct node *n, const struct homefs_offer *of
 int locks_are_kept(struct homefs *fs, const struct open_file *f);
 /* Answers HOMEFS_IOCTL_OPENED. */
 int locks_database_opened(struct homefs *fs, struct open_file *f);
-
-/* ---- mappings.c ---- */
-
-/* Can N have a mapping into which the job stores? */
-bool mappings_are_possible(const struct node *n);
-/* A read or a write(2) has put bytes into the kernel's pages. */
-void mappings_note_read(struct homefs *fs, struct node *n, const struct clean_fill *fill);
-void mappings_note_write(struct homefs *fs, struct node *n, uint64_t off, struct wire_blob data);
-/* Sends home what the job has stored into the pages DATA. 0 or -errno. */
-int mappings_write_back(struct homefs *fs, struct open_file *f, uint64_t off,
-			struct wire_blob data);
-/* Have the requests of W been handled? */
-bool mappings_are_written(const struct homefs *fs, struct write_back *w);
-/* If the clean copies take too much memory, makes the kernel drop its pages, and frees them. */
-void mappings_trim(struct homefs *fs, bool may_begin);
 
 /* ---- notify.c ---- */
 

@@ -8,6 +8,7 @@
 #include <utlist.h>
 
 #include "migrate/files/homefs/fs.h"
+#include "migrate/files/homefs/mappings.h"
 
 struct seek {
 	fuse_req_t req;

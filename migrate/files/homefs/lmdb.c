@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "migrate/files/homefs/fs.h"
+#include "migrate/files/homefs/lmdb.h"
 
 #define DATA_MAGIC_OFFSET 16
 

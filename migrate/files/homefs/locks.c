@@ -19,6 +19,8 @@
 #include "common/escape.h"
 #include "common/log.h"
 #include "migrate/files/homefs/fs.h"
+#include "migrate/files/homefs/lmdb.h"
+#include "migrate/files/homefs/mappings.h"
 #include "migrate/process/tree.h"
 
 /* The job's former processes, or a short connection at home, are gone by then. */

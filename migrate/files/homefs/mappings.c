@@ -14,6 +14,7 @@
 #include "common/cleanup.h"
 #include "common/text_file.h"
 #include "migrate/files/homefs/fs.h"
+#include "migrate/files/homefs/mappings.h"
 
 enum { MEMORY_SHARE = 8, QUEUED_MAX = 256 };
 

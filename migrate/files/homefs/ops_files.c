@@ -9,6 +9,8 @@
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "migrate/files/homefs/fs.h"
+#include "migrate/files/homefs/lmdb.h"
+#include "migrate/files/homefs/mappings.h"
 #include "migrate/process/tell_user.h"
 #include "migrate/process/tree.h"
 

@@ -12,6 +12,7 @@
 #include "common/hash.h"
 #include "migrate/files/cache_paths.h"
 #include "migrate/files/homefs/fs.h"
+#include "migrate/files/homefs/mappings.h"
 #include "migrate/files/homefs/watching.h"
 
 enum { TICK_MS = 500, LOCK_RETRY_MS = 20, RESTORE_POLL_MS = 10, WRITE_BACK_POLL_MS = 1 };

@@ -77,13 +77,14 @@ static void go_on(uv_timer_t *timer);
 static void on_answer(struct client_op *op, int status, const void *rep)
 {
 	struct refused_pages *p = (struct refused_pages *)op;
+	const struct op_needs needs = op_needs(op->type, &p->step.req);
 	const bool waits = !client_is_gone(p->t->client) &&
 			   reapply_core_answer(p->core, status, rep);
 
-	if (op->type == MSG_mknod)
-		forget(p->t, p->step.req.mknod.parent);
-	else if (op->type == MSG_write)
-		forget(p->t, p->step.req.write.ino);
+	if (needs.makes_file)
+		forget(p->t, needs.names[0].parent);
+	else if (needs.carries)
+		forget(p->t, needs.bytes.ino);
 	op->req = NULL;
 	uv_timer_start(&p->timer, go_on, waits ? REAPPLY_RETRY_MS : 0, 0);
 }
@@ -96,7 +97,8 @@ static void end(uv_timer_t *timer)
 static void go_on(uv_timer_t *timer)
 {
 	struct refused_pages *p = timer->data;
-	const bool has_step = !client_is_gone(p->t->client) && reapply_core_next(p->core, &p->step);
+	struct client *client = p->t->client;
+	const bool has_step = !client_is_gone(client) && reapply_core_next(p->core, &p->step);
 
 	while (p->waiting && (!has_step || reapply_is_over(&p->waiting->entry))) {
 		struct refused *r = p->waiting;
@@ -109,7 +111,7 @@ static void go_on(uv_timer_t *timer)
 		return;
 	}
 	p->op = (struct client_op){ .type = p->step.type, .req = &p->step.req, .done = on_answer };
-	client_submit(p->t->client, &p->op);
+	client_submit(client, &p->op);
 }
 
 static struct refused_pages *start(struct fstree *t)

@@ -6,7 +6,7 @@
 
 #include "cluster/local/authors.h"
 #include "common/bytes.h"
-#include "fuse/request/request.h"
+#include "fuse/state/mount.h"
 
 /* A thread's author counts until the next look. No pid is used again so soon. */
 enum { LOOK_MS = 1000 };
@@ -44,22 +44,16 @@ static uint32_t author_of(const struct request *rq)
  */
 void author_tag_change(struct request *rq)
 {
-	const bool is_write = rq->op.type == MSG_write;
-	const bool has_pages = is_write && rq->msg.write.flags & WRITE_PAGES;
-	const struct vnode *in = has_pages ? vnode_find(rq->t->vnodes, rq->ino) : NULL;
+	const struct op_needs needs = op_needs(rq->op.type, &rq->msg);
+	const struct vnode *in = needs.pages ? vnode_find(rq->t->vnodes, rq->ino) : NULL;
 	uint32_t author = in ? in->mapped_by : AUTHOR_NONE;
-	struct op_needs needs;
 
-	if (!has_pages && rq->freq && has_authors(rq->t->m) &&
-	    (is_write || rq->op.type == MSG_setattr || op_needs(rq->op.type, &rq->msg).bytes.ino))
+	if (!needs.pages && needs.bytes.ino && rq->freq && has_authors(rq->t->m))
 		author = author_of(rq);
 	/* An earlier daemon has seen the open. */
 	if (in && !in->has_known_mappers && has_authors(rq->t->m))
 		author = AUTHOR_UNKNOWN;
-	if (!author)
-		return;
-	needs = op_needs(rq->op.type, &rq->msg);
-	if (needs.undo)
+	if (author && needs.undo)
 		*(struct wire_undo_tag *)needs.undo = (struct wire_undo_tag){ .mark = author };
 }
 
@@ -76,7 +70,7 @@ bool author_tag_command(const struct request *rq, const char *name)
 	const size_t len = strlen(AUTHORS_XATTR_PREFIX);
 	struct vnode *in = vnode_find(rq->t->vnodes, rq->ino);
 
-	if (request_cred(rq).uid || strncmp(name, AUTHORS_XATTR_PREFIX, len) != 0)
+	if (fuse_req_ctx(rq->freq)->uid || strncmp(name, AUTHORS_XATTR_PREFIX, len) != 0)
 		return false;
 	author_tag_look(rq->t->m);
 	if (in && in->nr_mappable && in->mapped_by == AUTHOR_NONE) {

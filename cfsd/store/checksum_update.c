@@ -60,6 +60,54 @@ static void set_block(struct changed_row *r, size_t index, const uint8_t *bytes,
 	checksum_row_set(&r->row, index, sum);
 }
 
+/* ---- bad sectors ---- */
+
+/* 1: the block could not be read, and is a hole with CHECKSUM_BAD now. */
+static int drop_if_unreadable(struct checksum_update *u, uint64_t ino, uint64_t block)
+{
+	const struct checksums *c = u->checksums;
+	uint8_t bytes[BLOCK_SIZE];
+	int r;
+
+	/* A disk that fails as a whole may return with the block. */
+	if (checksums_read_raw(c, ino, block, 1, bytes) != -EIO || c->data->ops->sync(c->data, ino))
+		return 0;
+	r = checksums_put(c, ino, block, 1, &(uint64_t){ CHECKSUM_BAD }) ?: meta_sync(c->meta);
+	if (!r)
+		r = c->data->ops->punch(c->data, ino, block * BLOCK_SIZE, BLOCK_SIZE);
+	u->damage->has_spoiled = true;
+	damage_note(u->damage, ino, block, BLOCK_BAD);
+	return r < 0 ? r : 1;
+}
+
+bool checksum_update_drop_bad_sectors(struct checksum_update *u, const struct extent *e)
+{
+	const uint64_t end = e->off + e->len;
+	bool has_dropped = false;
+
+	if (e->off % BLOCK_SIZE)
+		has_dropped = drop_if_unreadable(u, e->ino, e->off / BLOCK_SIZE) > 0;
+	return (end % BLOCK_SIZE && drop_if_unreadable(u, e->ino, end / BLOCK_SIZE) > 0) ||
+	       has_dropped;
+}
+
+/* An append is written before its checksums are, so they must know whether its block can stay. */
+static int try_append(struct checksum_update *u, const struct extent *e)
+{
+	struct data *d = u->checksums->data;
+	const uint64_t block = e->off / BLOCK_SIZE;
+	struct changed_row *r;
+
+	if (!d->unreadable || !(e->off % BLOCK_SIZE) ||
+	    d->ops->write(d, e->ino, "", 1, e->off) != -EIO ||
+	    drop_if_unreadable(u, e->ino, block) <= 0)
+		return 0;
+	r = get_row(u, e->ino, block);
+	if (r)
+		set_block(r, block % CHUNK_BLOCKS, zeros, CHECKSUM_BAD);
+	return r ? 0 : -ENOMEM;
+}
+
 /* ---- a part of a block ---- */
 
 /* New bytes for a part of a block. */
@@ -320,6 +368,8 @@ int checksum_update_extent(struct checksum_update *u, const struct extent *e)
 
 	if (e->kind != EXTENT_RESERVE)
 		damage_note_change(u->damage, e->ino, off, end);
+	if (e->kind == EXTENT_APPEND && try_append(u, e) < 0)
+		return -ENOMEM;
 	switch (e->kind) {
 	case EXTENT_WRITE:
 	case EXTENT_APPEND:

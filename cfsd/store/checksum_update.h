@@ -21,6 +21,11 @@ int checksum_update_extent(struct checksum_update *u, const struct extent *e);
 /* After the last one: adds the changed rows to B. EXTENTS are the record's. */
 int checksum_update_finish(struct checksum_update *u, const void *extents, size_t len,
 			   struct batch *b);
+/*
+ * Writing E has failed with EIO. The kernel reads a block before it changes a part of it, so a bad
+ * sector there would fail every attempt. True: such a block is given up, and E may succeed now.
+ */
+bool checksum_update_drop_bad_sectors(struct checksum_update *u, const struct extent *e);
 void checksum_update_release(struct checksum_update *u);
 
 #endif

@@ -233,8 +233,12 @@ static int apply_extent(struct store *s, const struct extent *e)
 {
 	bool changes = e->kind != EXTENT_TRUNCATE && e->kind != EXTENT_PUNCH && e->kind != EXTENT_REMOVE;
 	uint64_t rewrite_lsn = s->freeing.rewrites.noted > s->pos.lsn ? s->freeing.rewrites.noted : 0;
-	int r = change_data(s, e), noted = changes ? unsynced_note(&s->unsynced, e->ino, rewrite_lsn) : 0;
+	int r = change_data(s, e), noted;
 
+	if (r == -EIO && (e->kind == EXTENT_WRITE || e->kind == EXTENT_COPY) &&
+	    checksum_update_drop_bad_sectors(&(struct checksum_update){ &s->checksums, &s->damage }, e))
+		r = change_data(s, e);
+	noted = changes ? unsynced_note(&s->unsynced, e->ino, rewrite_lsn) : 0;
 	if (e->kind == EXTENT_REMOVE)
 		unsynced_note_removal(&s->unsynced, e->ino);
 	return r < 0 ? r : noted;

@@ -219,6 +219,57 @@ Test(checksums, a_read_error_that_passes_loses_no_block)
 	cr_assert_eq(read_at(INO, 0, SIZE), 0);
 }
 
+/* One block of INO is on a bad sector, until it is punched or written whole. */
+static const struct data_ops *good_disk;
+static uint64_t bad_block;
+
+static bool meets_bad_block(uint64_t ino, uint64_t off, uint64_t len)
+{
+	return ino == INO && off / BLOCK_SIZE <= bad_block && bad_block < blocks_of(off + len);
+}
+
+static ssize_t sector_read(struct data *d, uint64_t ino, void *buf, size_t len, uint64_t off)
+{
+	return meets_bad_block(ino, off, len) ? -EIO : good_disk->read(d, ino, buf, len, off);
+}
+
+static int sector_write(struct data *d, uint64_t ino, const void *buf, size_t len, uint64_t off)
+{
+	return meets_bad_block(ino, off, len) ? -EIO : good_disk->write(d, ino, buf, len, off);
+}
+
+static int sector_punch(struct data *d, uint64_t ino, uint64_t off, uint64_t len)
+{
+	if (meets_bad_block(ino, off, len))
+		bad_block = UINT64_MAX;
+	return good_disk->punch(d, ino, off, len);
+}
+
+Test(checksums, a_write_into_a_bad_sector_costs_only_that_block)
+{
+	struct data *d = store_data(s);
+	struct data_ops bad = *(good_disk = d->ops);
+	struct txn t = { 0 };
+
+	bad.read = sector_read;
+	bad.write = sector_write;
+	bad.punch = sector_punch;
+	d->ops = &bad;
+	d->unreadable = true;
+	bad_block = 1;
+	write_at(INO, BLOCK_SIZE + 900, 10);
+	bad_block = 4;
+	write_at(INO, 3 * BLOCK_SIZE, BLOCK_SIZE + 10);
+	bad_block = SIZE / BLOCK_SIZE;
+	txn_add_extent(&t, &(struct extent){ EXTENT_APPEND, INO, SIZE, 3, "end" });
+	cr_assert_eq(apply(s, &t, EPOCH), 0);
+	d->ops = good_disk;
+	for (uint64_t block = 0; block <= SIZE / BLOCK_SIZE; block++)
+		cr_assert_eq(state_of(s, INO, block),
+			     block == 1 || block == 4 || block == SIZE / BLOCK_SIZE ? BLOCK_BAD :
+										      BLOCK_GOOD);
+}
+
 Test(checksums, rows_go_with_their_data)
 {
 	struct txn t = { 0 };

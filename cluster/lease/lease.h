@@ -231,6 +231,8 @@ void lease_actions_release(struct lease_actions *a);
 bool lease_leader_alive(const struct lease_leader *l, uint32_t node, uint64_t now_ms);
 /* It has proof that the daemon of NODE has exited, and the lease would still run otherwise. */
 bool lease_leader_saw_exit(const struct lease_leader *l, uint32_t node, uint64_t now_ms);
+/* The connection to NODE is lost. Its copies count as unconfirmed until it reports again, for it may return from a backup. */
+void lease_leader_doubt(struct lease_leader *l, uint32_t node);
 
 /* ---- the node's side ---- */
 

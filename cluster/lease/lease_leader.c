@@ -116,6 +116,14 @@ static void note_history(struct lease_leader *l, const struct config *c, struct 
 		p->unconfirmed_ms = p->heard_ms;
 }
 
+void lease_leader_doubt(struct lease_leader *l, uint32_t node)
+{
+	struct lease_peer *p = peer_find(l, node);
+
+	for (size_t i = 0; p && i < p->nr_pos; i++)
+		p->pos[i].unconfirmed = true;
+}
+
 /* A leader has every committed entry, so no node can know more unless the voters lost some. */
 static void note_ahead(struct lease_leader *l, const struct lease_event *ev, const struct config *c)
 {

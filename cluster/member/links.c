@@ -88,6 +88,8 @@ static void link_down(void *ctx, struct rpc_conn *conn, int err)
 		log_info("cluster", "connection to node %u lost: %s", l->node, wire_error_text(err));
 	else
 		log_debug("cluster", "node %u cannot be reached: %s", l->node, wire_error_text(err));
+	if (l->up)
+		lease_leader_doubt(&l->cl->lease_leader, l->node);
 	pace_tick_soon(l->cl);
 	l->conn = NULL;
 	l->up = false;

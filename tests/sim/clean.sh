@@ -64,3 +64,7 @@ timeout 1200 "$sim" --seeds "1-$((${CFS_SIM_SEEDS:-2000} / 20 + 6))" --scenario 
 ((${CFS_SIM_SEEDS:-2000} < 2000)) || timeout 1200 "$sim" --seeds 1-50 --scenario corosync-storm
 ((${CFS_SIM_SEEDS:-2000} < 2000)) || timeout 1200 "$sim" --seeds 1-200 --scenario late-sizes/contents
 ((${CFS_SIM_SEEDS:-2000} < 2000)) || timeout 1200 "$sim" --seeds 1-100 --scenario snapshot-ambush/contents
+# A program writes into a bad sector of the only replica.
+timeout 1200 "$sim" --seed 15084171
+# A server stops while a member returns from a snapshot, whose last report is from before that.
+timeout 1200 "$sim" --seed 15086103

@@ -15,7 +15,7 @@ static struct config *c;
 static struct lease_leader l;
 static uint64_t now;
 static struct node {
-	bool up, older_version;
+	bool up, older_version, leaves;
 	struct lease_position pos;
 	uint64_t config_version;
 	bool granted; /* in the last run() */
@@ -76,6 +76,7 @@ static void beat(uint32_t id)
 				  now,
 				  .sure = true,
 				  .node = id,
+				  .leaving = n->leaves,
 				  .pos = &n->pos,
 				  .nr_pos = !!n->pos.fs,
 				  .tells_history = !n->older_version,
@@ -142,6 +143,20 @@ static void begin_serving(void)
 		starts(id, LEASE_COPY_WHOLE, 210 - id, 200)->unconfirmed = false;
 	run(1000);
 	cr_assert(nodes[1].granted);
+}
+
+Test(lease_choice, a_report_from_before_a_restart_promotes_no_copy)
+{
+	begin_serving();
+	c->fs[0].nr_in_sync = 2;
+	nodes[2].up = false;
+	lease_leader_doubt(&l, 2);
+	nodes[1].leaves = true;
+	run(100);
+	cr_assert_eq(change.server, 0, "node 2 may return from a backup");
+	nodes[2].up = true;
+	run(100);
+	cr_assert_eq(change.server, 2, "it had only lost its connection");
 }
 
 Test(lease_choice, a_quorate_copy_takes_over_when_the_lease_has_ended)

@@ -239,10 +239,27 @@ static void check_restart(struct stage *s, const struct status *before)
 		sim_fail(&s->run->sim, "a restart finds damage that the scrub has missed");
 }
 
+/* The only replica has moved to a node, which then got a backup from before that. */
+static bool is_destroyed(const struct stage *s)
+{
+	const struct config_fs *fs = &s->run->config->fs[0];
+	const uint32_t id = fs->members[0];
+
+	return plan_has(s->plan, OLD_BACKUP) && fs->nr_members == 1 &&
+	       s->suspect & ~s->tally->first_members & NODE_BIT(id) &&
+	       !stage_node(s, id)->is_in_sync;
+}
+
 void verdict_reach(struct stage *s)
 {
 	struct status st = { 0 };
 
+	/* An empty filesystem must not be served in its place, or the rest finds every file lost.
+	 */
+	if (is_destroyed(s) && !stage_await(s, stage_is_settled, SETTLE_MS)) {
+		s->run->over = true;
+		return;
+	}
 	settle(s);
 	if (!stage_await(s, stage_is_idle, SETTLE_MS))
 		sim_fail(&s->run->sim, "a program still waits for an answer");

@@ -119,7 +119,7 @@ int __wrap_rpc_call(struct rpc_conn *conn, enum msg_type type, const void *req, 
 		const struct wire_ophdr *h = req;
 
 		assert(nr_sent < HISTORY_MAX);
-		sent[nr_sent++] = (struct sent){ h->session, h->seq, h->slot, rq ? call_of(rq) : repeats_call() };
+		sent[nr_sent++] = (struct sent){ h->session, h->seq, h->slot, rq ? call_of(rq) : h->fs == SIM_FS ? repeats_call() : NULL };
 	}
 	return __real_rpc_call(conn, type, req, timeout_ms, done, ctx);
 }

@@ -92,7 +92,9 @@ struct call *repeats_call(void)
 
 	if (m->call && m->ident == m->step.ident)
 		return m->call;
-	if (!l || !l->call) {
+	if (l && !l->call)
+		return NULL; /* The model does not follow the programs that test quotas. */
+	if (!l) {
 		sim_fail(history->sim, "mount%u repeats a change that no program has made",
 			 own_machine() + 1);
 		return NULL;

@@ -40,6 +40,7 @@ struct rot {
 	size_t nr_files;
 	uint64_t ambush_us; /* of rot_ambush_write(); 0: that has struck */
 	uint64_t exposed_us; /* when a node last saved a row with CHECKSUM_BAD */
+	struct extent last_change; /* of the primary, since the outage began */
 	struct node *dark; /* of an outage, until it begins its resync */
 };
 
@@ -146,6 +147,14 @@ static void damage_twins(const struct disk_file *f, uint64_t off, const uint8_t 
 	}
 }
 
+/* The disks may still agree about that block, but the node in the outage lacks its new version. */
+static bool is_being_changed(uint64_t ino, uint64_t off)
+{
+	const struct extent *e = &rot->last_change;
+
+	return e->ino == ino && e->off < off + BLOCK_SIZE && off < e->off + e->len;
+}
+
 /* Damages some blocks of N's file F on all nodes but GOOD, whose metadata reaches up to LSN. */
 static void damage_file(struct node *n, const struct disk_file *f, const struct node *good,
 			uint64_t lsn)
@@ -165,7 +174,7 @@ static void damage_file(struct node *n, const struct disk_file *f, const struct 
 		if (checksums_read_blocks(store_checksums(n->store), ino, off / BLOCK_SIZE, 1,
 					  bytes, &check) < 0 ||
 		    check.state != BLOCK_GOOD || !find_twin(good, f, off, bytes) ||
-		    world_chance(n->p.w, 300000))
+		    world_chance(n->p.w, 300000) || is_being_changed(ino, off))
 			continue;
 		damage_twins(f, off, bytes, good);
 	}
@@ -410,6 +419,9 @@ int __wrap_dirty_note_extent(struct dirty *d, const struct trims *t, const struc
 WRAPS(repair_holds_back);
 bool __wrap_repair_holds_back(struct request *r)
 {
+	if (rot && rot->dark && r->v->fs == SIM_FS)
+		extent_next(r->v->txn.extents.buf, r->v->txn.extents.len, &(size_t){ 0 },
+			    &rot->last_change);
 	maybe_ambush(r->v);
 	return !breaks_on(UNDECIDED_SERVED) && __real_repair_holds_back(r);
 }

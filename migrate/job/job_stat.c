@@ -88,7 +88,7 @@ static int read_as_caller(const struct server *s, const struct job_stat *p,
 	/* The C library would change the ids of all threads. */
 	if (!is_own &&
 	    (syscall(SYS_setresgid, -1, in->gid, -1) || syscall(SYS_setresuid, -1, in->uid, -1)))
-		r = -errno;
+		r = -EPERM;
 	else
 		r = read_kernels(s, p, ret, ret_stat);
 	if (!is_own && (syscall(SYS_setresuid, -1, 0, -1) || syscall(SYS_setresgid, -1, 0, -1)))

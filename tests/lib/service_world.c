@@ -191,7 +191,7 @@ struct world *world_new(size_t nr_members, size_t nr_in_sync)
 	cr_assert_eq(rpc_new(&w->loop, &self, NULL, &w->client), 0);
 	w->config = (struct config){ .nodes = w->config_nodes, .nr_nodes = NODES, .fs = f, .nr_fs = 1 };
 	*f = (struct config_fs){ .id = FS, .name = "root", .parent = "/", .epoch = 1, .server = 1, .nr_members = nr_members,
-				 .nr_in_sync = nr_in_sync };
+				 .nr_in_sync = nr_in_sync, .copies = NODES };
 	memcpy(f->members, ids, sizeof(ids));
 	memcpy(f->in_sync, ids, sizeof(ids));
 	for (uint32_t id = 1; id <= NODES; id++) {

@@ -76,7 +76,7 @@ wait $! || fail "its directory seems deleted"
 
 step "what was removed can be written again at once, although another kernel has seen it"
 on node1 cfs quota set --tree /cluster/d 1M
-for i in 1 2 3; do
+for _ in 1 2 3; do
 	sh_on node1 'head -c 900k /dev/zero >d/big'
 	sh_on node3 'stat d/big >/dev/null'
 	sh_on node1 'rm d/big; head -c 900k /dev/zero >d/next; rm d/next'

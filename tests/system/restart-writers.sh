@@ -69,7 +69,7 @@ must_be "the log" "$(lines log)" "a other b"
 must_be "the rows" "$(user node1 'python3 -c "import sqlite3; print(*(r for r, in sqlite3.connect(\"db\").execute(\"select who from t\")))"')" "job other job"
 
 step "only its own lines go, if they came after the other's"
-scene=tail
+scene='tail'
 saved "open:log say:a wait say:b wait" "echo other >>log; $go_on"
 restart
 must_be "the log" "$(lines log)" "a other b"

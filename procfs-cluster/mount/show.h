@@ -9,7 +9,7 @@
 #include "procfs-cluster/mount/failures.h"
 #include "procfs-cluster/query/locate.h"
 #include "procfs-cluster/mount/mirror.h"
-#include "procfs-cluster/mount/sandbox.h"
+#include "procfs-cluster/sandbox.h"
 #include "procfs-cluster/query/scans.h"
 #include "procfs-cluster/mount/tree.h"
 #include "procfs-cluster/query/summary_cache.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "procfs-cluster/mount/sandbox.h"
+#include "procfs-cluster/sandbox.h"
 
 #include <linux/capability.h>
 #include <stdlib.h>

@@ -89,8 +89,11 @@ static int drop_in_processes(const struct present_groups *now, const char *image
 {
 	_cleanup_dir_ DIR *dir = opendir(images_path);
 	_cleanup_base_ struct private_base base = { .fd = -1 };
-	int r = dir ? private_base_open(dirfd(dir), &base) : -errno;
+	int r;
 
+	if (!dir)
+		return -errno;
+	r = private_base_open(dirfd(dir), &base);
 	if (r)
 		return r;
 	former_groups_drop(now, &base.origin.gid, &base.origin.groups);

@@ -19,9 +19,9 @@ static int put(struct txn *txn, const void *value, size_t len)
 	return batch_put_key(&txn->meta, KEY_KIND(META_JOURNAL), value, len);
 }
 
-int journal_add_blank(struct txn *txn, uint8_t flags)
+int journal_add_blank(struct txn *txn)
 {
-	return put(txn, &(struct journal_entry){ .flags = flags }, sizeof(struct journal_entry));
+	return put(txn, &(struct journal_entry){ 0 }, sizeof(struct journal_entry));
 }
 
 static int note_subject(struct journal_entry *e, const struct fs_view *view)
@@ -95,7 +95,6 @@ static int as_hole(struct journal_entry *e, const struct fs_view *view,
 static struct journal_entry entry_for(const struct journal_call *call, const struct op_reapply *row)
 {
 	return (struct journal_entry){ .type = (uint16_t)call->type,
-				       .flags = call->flags,
 				       .uid = row->cred->uid,
 				       .job = call->job,
 				       .made = row->made,
@@ -115,7 +114,7 @@ int journal_add(struct txn *txn, const struct fs_view *view, const struct journa
 
 	if (!row.kind) {
 		assert(op_needs(call->type, req).expendable);
-		return journal_add_blank(txn, call->flags);
+		return journal_add_blank(txn);
 	}
 	e = entry_for(call, &row);
 	r = row.copy ? as_hole(&e, view, call, &plain) : 0;
@@ -166,7 +165,7 @@ static size_t each_inode(struct wire_blob keys, size_t at, size_t end, journal_i
 	return nr;
 }
 
-/* An entry follows the keys of its change. The cargo of a daemon of 0.4.0 has none. */
+/* An entry follows the keys of its change. Below FILEOP_LEVEL_REAPPLY a cargo has none. */
 bool journal_each_changed(struct cargo *c, journal_inode_fn fn, void *ctx)
 {
 	const struct wire_blob keys = cargo_keys(c);

@@ -14,9 +14,7 @@
 enum journal_flag {
 	JOURNAL_NAMELESS = 1, /* The subject had no name, and could not get one. */
 	JOURNAL_LOCK_LOST = 2, /* Its user has lost a lock since, or its job its lease. */
-	/* In a cargo's first entry: changes before the cargo are lost, or the cluster's level has
-	 * no guards. */
-	JOURNAL_RULED_OUT = 4,
+	JOURNAL_RULED_OUT = 4, /* In a cargo's first entry: changes before the cargo are lost. */
 };
 
 /* It follows the encoded request, in memory that outlives the daemon, so its layout is frozen. */
@@ -48,14 +46,13 @@ struct journal_call {
 	const union op_request *req;
 	const union op_reply *rep;
 	uint32_t job;
-	uint8_t flags;
 };
 
 /* Adds the entry of CALL to TXN, which is its result. VIEW does not have that yet. 0 or -errno. */
 int journal_add(struct txn *txn, const struct fs_view *view, const struct journal_call *call,
 		struct wire_writer *buffer);
 /* The same for a change that no call has asked for. */
-int journal_add_blank(struct txn *txn, uint8_t flags);
+int journal_add_blank(struct txn *txn);
 
 /* Steps through the entries of C from *POS, which is 0 at first. False at their end. */
 bool journal_next(struct cargo *c, size_t *pos, struct journal_item *ret_item);

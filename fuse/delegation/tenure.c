@@ -44,7 +44,8 @@ struct tenure {
 	struct owned *owned; /* NULL: there is no tenure, or its last ship is under way */
 	struct owned *ended; /* what is not freed yet of the last one */
 	bool begun;	     /* the server has said that it knows it */
-	uint8_t entry_flags; /* of all its changes in the journal */
+	/* Below that level, entries are of no use, and an older daemon that takes over would send them. */
+	bool has_journal;
 	unsigned nr_refusals; /* of tenures, in a row */
 	uint64_t begin_at_ms;
 	uint64_t used_ms;
@@ -180,7 +181,7 @@ static int begin(struct tenure *te)
 	if (r < 0)
 		return r;
 	k->tenure = id;
-	te->entry_flags = confwatch_config(te->t->m->watch)->level >= FILEOP_LEVEL_REAPPLY ? 0 : JOURNAL_RULED_OUT;
+	te->has_journal = confwatch_config(te->t->m->watch)->level >= FILEOP_LEVEL_REAPPLY;
 	owned_use_numbers(te->owned, te->next_ino, te->end_ino);
 	te->used_ms = uv_now(te->t->loop);
 	uv_timer_start(&te->timer, on_timer, te->waiting ? 0 : LOOK_MS, 0);
@@ -504,7 +505,7 @@ static bool reap(struct tenure *te, struct owned_inode *in, bool may_wait)
 	txn_clear(&te->txn);
 	if (owned_reap(te->owned, in->ino, &te->txn) < 0)
 		return true;
-	return journal_add_blank(&te->txn, te->entry_flags) < 0 || commit(te, NULL) <= 0;
+	return (te->has_journal && journal_add_blank(&te->txn) < 0) || commit(te, NULL) <= 0;
 }
 
 void tenure_note_forget(struct fstree *t, uint64_t ino)
@@ -558,7 +559,7 @@ static int add_entry(struct tenure *te, const struct request *rq, const struct f
 {
 	const uint32_t job = leased_job_of(&te->leased_jobs, te->t->m->conf.state_dir, request_thread(rq));
 
-	return journal_add(&te->txn, view, &(struct journal_call){ rq->op.type, &rq->msg, rep, job, te->entry_flags }, &te->entry_buffer);
+	return journal_add(&te->txn, view, &(struct journal_call){ rq->op.type, &rq->msg, rep, job }, &te->entry_buffer);
 }
 
 /* False: the server has to do it, and *ret_lack says why. */
@@ -578,7 +579,7 @@ static bool run(struct tenure *te, struct request *rq, const struct op_needs *ne
 		return true;
 	if (!status)
 		status = client_check(te->t->client, &rq->op);
-	if (!status && !txn_is_empty(&te->txn))
+	if (!status && te->has_journal && !txn_is_empty(&te->txn))
 		status = add_entry(te, rq, env.view, &a.rep);
 	done = status || txn_is_empty(&te->txn) ? 1 : commit(te, a.unique ? &a : NULL);
 	if (!done)

@@ -79,15 +79,18 @@ static void note_call(struct local_change *l, const struct kept_answer *answer)
 		world_log(os_self->w, os_self->proc, "%s is carried out here, for ship %" PRIu64, call_text(l->call), l->ship);
 }
 
-/* That of a tenure that began below the level is of no use. */
+/* A tenure that began below the level has none. */
 static bool has_journal(const struct fstree *t, const struct txn *txn)
 {
 	struct batch_item it = { 0 };
 
-	for (size_t at = 0; batch_next(txn->meta.buf, txn->meta.len, &at, &it) > 0;)
-		if (*(const char *)it.key == META_JOURNAL &&
-		    !(((const struct journal_entry *)((const char *)it.val + it.vlen))[-1].flags & JOURNAL_RULED_OUT))
-			return true;
+	for (size_t at = 0; batch_next(txn->meta.buf, txn->meta.len, &at, &it) > 0;) {
+		if (*(const char *)it.key != META_JOURNAL)
+			continue;
+		if (confwatch_config(t->m->watch)->level < FILEOP_LEVEL_REAPPLY)
+			sim_fail(history->sim, "a daemon of the last release could take over a journal entry, and would send it");
+		return true;
+	}
 	if (first_level >= FILEOP_LEVEL_REAPPLY)
 		sim_fail(history->sim, "a change of ship %" PRIu64 " has no journal entry", t->kept->last_ship);
 	return false;

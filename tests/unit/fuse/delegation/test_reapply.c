@@ -324,7 +324,7 @@ static void must_have(uint64_t ino, const char *bytes, uint32_t len)
 	struct msg_read_rep rep;
 
 	cr_assert(!FS_RUN(&server, read, &rep, .ino = ino, .len = 100) && rep.data.len == len &&
-		  !memcmp(rep.data.p, bytes, len));
+		  (!len || !memcmp(rep.data.p, bytes, len)));
 }
 
 Test(reapply, a_conflict_file_is_private_and_has_only_the_mounts_bytes)

@@ -105,6 +105,21 @@ check_rings()
 	eventually 60 "it ends well" has_said PASS 1
 }
 
+# cfs-job mounts a file over each /proc/PID/stat, which newer kernels restrict.
+check_children()
+{
+	local says='while sleep 1; do echo start $(cut -d " " -f 22 /proc/$$/stat); done' child count
+	in_guest node1 sh -c 'cd /; setsid -f sh -c "sh -c \"\$0\"; :" "$0" </dev/null >>/cluster/u/output 2>&1' "$says"
+	eventually 60 "the child runs" has_said start 1
+	child=$(in_guest node1 pgrep -of '^sh -c while')
+	in_guest node1 cfs migrate "$(in_guest node1 ps -o ppid= -p "$child" | xargs)" node2 || fail "the move to node2"
+	count=$(output | grep -c ^start)
+	eventually 60 "the child goes on" has_said start $((count + 2))
+	must_be "its start times" "$(output | grep ^start | sort -u | wc -l)" 1
+	in_guest node1 kill "$child"
+	eventually 60 "the child has ended" in_guest node2 sh -c '! pgrep -f "^sh -c while"'
+}
+
 move_between() # DEBIAN-OF-NODE1 DEBIAN-OF-NODE2
 {
 	local node result steps
@@ -145,6 +160,8 @@ move_between() # DEBIAN-OF-NODE1 DEBIAN-OF-NODE2
 	check_bound_port
 	step "a job with an address of its own"
 	check_own_address
+	step "a child keeps its start time, and can be signalled at home"
+	check_children
 	step "rings of io_uring"
 	check_rings
 	guests down

@@ -64,7 +64,7 @@ static bool mark(struct volume *v, enum shard_stock stock)
 		state_of(v)->order_at_ms = 0;
 	else
 		order(v, CMD_shard_set_lacking,
-		      &(struct cmd_shard_set_lacking){ fs->id, fs->epoch, stock });
+		      &(struct cmd_shard_set_lacking){ fs->id, fs->epoch, (uint8_t)stock });
 	return is_marked;
 }
 

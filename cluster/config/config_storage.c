@@ -73,7 +73,7 @@ void config_storage_put(struct wire_writer *w, const struct config_fs *fs)
 		return;
 	wire_put_u32(w, &fs->stripe);
 	wire_put_u8(w, &fs->slot);
-	wire_put_u8(w, &(uint8_t){ config_shard_stock(fs) });
+	wire_put_u8(w, &(uint8_t){ (uint8_t)config_shard_stock(fs) });
 }
 
 static bool get_stripe(struct wire_reader *r, struct config_fs *fs)

@@ -296,7 +296,7 @@ void placement_send(struct request *rq, request_done done)
 	uint64_t end = kernel_end(rq->t, in);
 
 	rq->placed = done;
-	rq->where = where_is(rq, in, end);
+	rq->where = (uint8_t)where_is(rq, in, end);
 	if (is_in_doubt(rq, in, end))
 		look_at_call(rq);
 	else if (rq->fi.flags & O_APPEND)

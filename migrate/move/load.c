@@ -177,11 +177,23 @@ static int take_image(void *ctx, const char *name)
 	return to < 0 ? -errno : saved_extract(&l->saved, name, to);
 }
 
+/* A program can write to a file that it has created read-only, and its user could change that mode. */
+static int find_writable(const struct rights *user, int root, const char *path)
+{
+	_cleanup_close_ int at = rights_find(user, root, path, W_OK);
+	struct stat st;
+
+	if (at != -EACCES)
+		return TAKE_FD(at);
+	at = rights_find(user, root, path, 0);
+	return at >= 0 && !fstat(at, &st) && S_ISREG(st.st_mode) && st.st_uid == user->uid ? TAKE_FD(at) : -EACCES;
+}
+
 /* The file as its process could open it; or if it CREATES, a new one in its place. */
 static int open_copy(const struct msg_move_file_req *f, int root, bool creates)
 {
 	const struct rights rights = { f->user.uid, f->user.gid, f->groups };
-	_cleanup_close_ int at = rights_find(&rights, root, f->path, W_OK), parent = -1;
+	_cleanup_close_ int at = find_writable(&rights, root, f->path), parent = -1;
 	_cleanup_free_ char *dir = strdup(f->path);
 	char *name = dir ? strrchr(dir, '/') : NULL;
 	int fd;

@@ -642,6 +642,9 @@ static bool may_run(struct tenure *te, const struct request *rq, const struct op
 		return false;
 	if (!rq->op.core.change)
 		return te->owned && client_is_fresh(te->t->client);
+	/* Without a journal, its loss would count as that of a program's change. */
+	if (needs->expendable && !te->has_journal)
+		return false;
 	/* An earlier daemon may have sent it, and only the server knows. */
 	if (rq->op.core.again)
 		return false;

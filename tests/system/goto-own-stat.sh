@@ -53,7 +53,10 @@ done
 
 step "a child that has ended leaves nothing behind"
 gives 'first.kill(); first.wait(); del starts[first.pid]
-os.path.exists(f"/proc/{first.pid}/stat"), f"/proc/{first.pid}/" in open("/proc/mounts").read()' "(False, False)"
+os.path.exists(f"/proc/{first.pid}/stat")' False
+# The kernel can remove the mount a moment after wait() has returned.
+is_unmounted() { tell 'f"/proc/{first.pid}/" in open("/proc/mounts").read()'; [[ $(answer) == False ]]; }
+eventually 30 "its file is unmounted" is_unmounted
 
 step "a checkpoint and a restart"
 on node1 cfs checkpoint "$pid" /cluster/saved

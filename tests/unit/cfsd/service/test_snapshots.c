@@ -110,8 +110,11 @@ Test(snapshots, a_removed_file_is_not_copied_and_nobody_can_reach_it)
 {
 	uint64_t ino = file_of("large", 3), digest = tree_digest(c, LIVE);
 	uint32_t id = take_snapshot(c, "s");
+	struct msg_getattr_rep attr;
 
 	cr_assert_eq(unlink_name(c, "large"), 0);
+	/* It stays until the mounts have answered that no kernel refers to it. */
+	UNTIL(c->w, getattr(c, ino, &attr) == -ESTALE);
 	cr_assert_eq(primary_of(c)->serving->snapshots.saver.end.shadow, 0);
 	cr_assert_eq(write_filled(c, ino, 0, 10, 0), -ESTALE);
 	cr_assert_eq(tree_digest(c, id), digest);

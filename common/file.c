@@ -4,8 +4,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -116,6 +118,19 @@ static int write_new(const char *path, const void *buf, size_t len, unsigned mod
 	if (!r && fsync(fd) < 0)
 		r = -errno;
 	return r;
+}
+
+unsigned file_make_parents(const char *path, unsigned mode)
+{
+	char dir[PATH_MAX];
+	unsigned made = 0;
+
+	snprintf(dir, sizeof(dir), "%s", path);
+	for (char *slash = dir; *slash && (slash = strchr(slash + 1, '/')); *slash = '/') {
+		*slash = 0;
+		made += access(dir, F_OK) && !mkdir(dir, mode);
+	}
+	return made;
 }
 
 int file_sync_dir(const char *dir)

@@ -14,6 +14,8 @@ int file_load(const char *dir, const char *name, size_t max, char **ret_text, si
  * returned. Two at a time on one name must not be.
  */
 int file_replace(const char *dir, const char *name, const void *buf, size_t len, unsigned mode);
+/* Creates the missing directories above PATH, as far as it can. Returns their number. */
+unsigned file_make_parents(const char *path, unsigned mode);
 /* A name that was made, changed or removed is durable when its directory is. */
 int file_sync_dir(const char *dir);
 /*

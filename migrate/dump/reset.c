@@ -99,10 +99,7 @@ static int make_way(void *ctx)
 	if (len + strlen(k->path) >= PATH_MAX)
 		return -ENAMETOOLONG;
 	path_join_into(k->kept_path, k->keeper->dir, k->path + 1);
-	for (char *slash = k->kept_path + len; (slash = strchr(slash + 1, '/')); *slash = '/') {
-		*slash = 0;
-		mkdir(k->kept_path, 0700);
-	}
+	file_make_parents(k->kept_path, 0700);
 	return 0;
 }
 

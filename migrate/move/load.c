@@ -251,7 +251,7 @@ static int add_vm_file(struct load *l, const struct msg_move_file_req *f, int ro
 	struct stat st;
 	int r;
 
-	snprintf(name, sizeof(name), "files.%u", f->nr);
+	snprintf(name, sizeof(name), SAVED_FILE_FORMAT, f->nr);
 	r = spool < 0 ? spool : spare < 0 ? spare : saved_extract(&l->saved, name, spool);
 	fd = r ?: open_copy(f, root, true);
 	r = fd < 0 ? fd : take_vm_result(l, load_vm_add(&l->vm_files, &user, f->path, fd, spool, spare));

@@ -24,7 +24,7 @@ struct facts {
 
 static const char *copy_name(const struct load_file *f, char ret_name[NAME_LEN])
 {
-	snprintf(ret_name, NAME_LEN, "files.%u", f->nr);
+	snprintf(ret_name, NAME_LEN, SAVED_FILE_FORMAT, f->nr);
 	return ret_name;
 }
 

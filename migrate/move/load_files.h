@@ -11,6 +11,8 @@
 #include "migrate/dump/reset.h"
 #include "migrate/dump/saved.h"
 
+/* In a checkpoint: the contents of the saved file with this number. */
+#define SAVED_FILE_FORMAT "files.%u"
 /* In a checkpoint: the size, the mtime and these flags of each saved file, as le64. */
 #define SAVED_POINTS "points"
 enum {

@@ -301,7 +301,7 @@ static int begin_copy(struct source_save *sv, const struct held *h, int fd)
 	int r;
 
 	*c = (struct copy){ .ino = h->ino, .path = strndup(h->link, name_len), .fd = -1 };
-	snprintf(c->name, sizeof(c->name), "files.%zu", sv->nr++);
+	snprintf(c->name, sizeof(c->name), SAVED_FILE_FORMAT, (unsigned)sv->nr++);
 	author_adopt(fd, sv->author);
 	r = c->path ? write_back(fd) : -ENOMEM;
 	if (r || fstat(fd, &st))

@@ -166,7 +166,7 @@ static int use_old_version(struct restoring *s, const struct job_file *f)
 		return 0;
 	snprintf(path, sizeof(path), "%s/cfs-old/%" PRIx64 "-%o/%s", s->watch->dir->path,
 		 f->saved.sum, f->saved.mode, basename(f->path));
-	job_file_make_parents(path);
+	file_make_parents(path, 0777);
 	unlink(partial);
 	r = write_file(s, f, partial, O_EXCL);
 	if (!r && renameat2(AT_FDCWD, partial, AT_FDCWD, path, RENAME_NOREPLACE) && errno != EEXIST)
@@ -212,7 +212,7 @@ static int restore_written(struct restoring *s, const struct job_file *f,
 		return CHANGED;
 	if (s->is_trial)
 		return 0;
-	job_file_make_parents(f->path);
+	file_make_parents(f->path, 0777);
 	/* The script may have the file open. But its other names must keep their contents. */
 	if (S_ISREG(f->saved.mode) && S_ISREG(now->mode) &&
 	    (now->nlink == 1 || now->ino == f->saved.ino))

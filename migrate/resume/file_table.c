@@ -167,14 +167,3 @@ bool job_file_go_up(char *path)
 	*slash = 0;
 	return true;
 }
-
-void job_file_make_parents(const char *path)
-{
-	char dir[PATH_MAX];
-
-	snprintf(dir, sizeof(dir), "%s", path);
-	for (char *slash = dir; (slash = strchr(slash + 1, '/')); *slash = '/') {
-		*slash = 0;
-		mkdir(dir, 0777);
-	}
-}

@@ -93,6 +93,5 @@ static inline bool job_file_is_from_script(const struct wire_pfile *v, uint64_t 
 bool job_file_is_local(const char *path);
 /* Cuts the last name off PATH. False, with PATH unchanged, if only "/" would be left. */
 bool job_file_go_up(char *path);
-void job_file_make_parents(const char *path);
 
 #endif

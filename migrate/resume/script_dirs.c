@@ -63,7 +63,7 @@ bool script_dirs_provide(const struct resume_dir *d, uint64_t began_ns)
 
 		if (!old || !access(old, F_OK))
 			continue;
-		job_file_make_parents(old);
+		file_make_parents(old, 0777);
 		cp = spawn_without_loop("/bin/cp", (const char *[]){ "cp", "-aT", new, old, NULL },
 					STDERR_FILENO, false);
 		if (cp < 0 || waitpid(cp, &status, 0) < 0 || status) {
@@ -90,7 +90,7 @@ static int deliver_file(struct job_file *f, const char *to)
 	}
 	if (!(flags & FILE_OWN))
 		return 0;
-	job_file_make_parents(to);
+	file_make_parents(to, 0777);
 	if (S_ISDIR(st.st_mode))
 		return mkdir(to, st.st_mode & 07777) && errno != EEXIST ? -errno : 0;
 	return rename(f->path, to) ? -errno : 0;

@@ -13,6 +13,7 @@
 
 #include "common/cleanup.h"
 #include "common/escape.h"
+#include "common/file.h"
 #include "common/mounts.h"
 #include "common/text_file.h"
 #include "migrate/resume/batch.h"
@@ -165,7 +166,7 @@ static bool redirect(const char *path, int fd)
 	_cleanup_close_ int file = -1;
 
 	if (!exists)
-		job_file_make_parents(path); /* as Slurm does from 23.02 on */
+		file_make_parents(path, 0777); /* as Slurm does from 23.02 on */
 	file = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | truncation, 0666);
 	return file >= 0 && dup2(file, fd) >= 0;
 }

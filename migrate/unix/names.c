@@ -19,6 +19,7 @@
 
 #include "common/cleanup.h"
 #include "common/escape.h"
+#include "common/file.h"
 #include "common/log.h"
 #include "migrate/process/unix_diag.h"
 #include "migrate/unix/names.h"
@@ -53,20 +54,6 @@ static void leave(const struct relay_end *e)
 {
 	if (enter(e, own_root))
 		abort();
-}
-
-/* Creates the missing directories above PATH. Returns their number. */
-static unsigned make_parents(const char *path)
-{
-	char dir[PATH_MAX];
-	unsigned made = 0;
-
-	snprintf(dir, sizeof(dir), "%s", path);
-	for (char *slash = dir; (slash = strchr(slash + 1, '/')); *slash = '/') {
-		*slash = 0;
-		made += access(dir, F_OK) && !mkdir(dir, 0700);
-	}
-	return made;
 }
 
 static void name_of(const struct channel *c, char ret_name[sizeof(c->spec.name)])
@@ -145,7 +132,7 @@ static bool bind_in_job(struct relay_end *e, struct channel *c)
 	if (enter(e, e->job_root))
 		return false;
 	name_of(c, name);
-	c->changes.nr_dirs = make_parents(c->spec.path);
+	c->changes.nr_dirs = file_make_parents(c->spec.path, 0700);
 	is_bound = change_to_start(name, c->spec.path) &&
 		   (!bind_here(c) ||
 		    (c->spec.flags & CHANNEL_REPLACED && set_aside(e, c) && !bind_here(c)));
@@ -172,7 +159,7 @@ static int bind_in_scratch(struct relay_end *e, const struct channel *c)
 	if (r)
 		return r;
 	name_of(c, name);
-	make_parents(name);
+	file_make_parents(name, 0700);
 	r = bind_here(c);
 	leave(e);
 	return r;
@@ -181,7 +168,7 @@ static int bind_in_scratch(struct relay_end *e, const struct channel *c)
 /* Binds at NAME in the current root, and renames the file to FILE in DIR. */
 static int bind_and_rename(int sock, struct sockaddr_un *name, int dir, const char *file)
 {
-	unsigned nr_dirs = make_parents(name->sun_path);
+	unsigned nr_dirs = file_make_parents(name->sun_path, 0700);
 	int r = bind(sock, (struct sockaddr *)name, sizeof(*name)) ||
 				renameat(AT_FDCWD, name->sun_path, dir, file) ?
 			-errno :

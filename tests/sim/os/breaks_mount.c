@@ -46,7 +46,7 @@ bool __wrap_merge_fill_waits(struct request *rq, struct vnode *in, uint64_t end,
 		since_us = os_self->w->now;
 	}
 	if (waits)
-		kernel_note_size_wait(os_self->w->now - since_us);
+		kernel_note_fill_wait(os_self->w->now - since_us);
 	return waits;
 }
 

@@ -14,7 +14,6 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
@@ -23,7 +22,7 @@
 
 static const char squeue_format[] =
 	"--Format=State:|,TimeLeft:|,Requeue:|,BatchFlag:|,RestartCnt:|,PreemptTime:|,Reason:|,"
-	"TimeUsed:|,JobID:|,JobArrayID:|,SubmitTime:|";
+	"TimeUsed:|,JobID:|,JobArrayID:|,SubmitTime:|,Partition:|,QOS:|";
 
 enum {
 	STATE,
@@ -37,11 +36,12 @@ enum {
 	NUMBER,
 	ID,
 	SUBMITTED,
+	PARTITION,
+	QOS,
 	NR_FIELDS
 };
 enum { ASK_S = 5, FIRST_ASK_TRIES = 3, REQUEUE_S = 60, WARNING_DEFAULT_S = 60 };
-/* No command tells whether a job has had a grace time. Without one, its signal comes sooner. */
-enum { GRACE_MIN_S = 4, LAST_WITHOUT_REQUEUE = 22 };
+enum { LAST_WITHOUT_REQUEUE = 22 };
 
 static bool parse_number(const char *text, uint64_t *ret_number)
 {
@@ -202,10 +202,11 @@ struct slurm_state slurm_parse(char *line, uint64_t nr_restarts)
 	state.is_preempted = strcmp(fields[PREEMPTED], "N/A") != 0;
 	state.left_s = parse_duration(fields[TIME_LEFT]);
 	state.used_s = parse_duration(fields[TIME_USED]);
-	parse_number(fields[PREEMPTED], &state.preempted_s);
 	parse_number(fields[NUMBER], &state.number);
 	parse_number(fields[SUBMITTED], &state.submitted);
 	snprintf(state.id, sizeof(state.id), "%s", fields[ID] ?: "");
+	snprintf(state.partition, sizeof(state.partition), "%s", fields[PARTITION] ?: "");
+	snprintf(state.qos, sizeof(state.qos), "%s", fields[QOS] ?: "");
 	return state;
 }
 
@@ -270,28 +271,67 @@ bool slurm_requeue(const struct slurm_state *job)
 		   REQUEUE_S);
 }
 
-/* False: no answer. A setting that Slurm lacks is empty. */
-static bool read_setting(const char *name, char ret_value[SLURM_NAME_MAX])
+/* To be freed. NULL: no answer. */
+static char *read_config(void)
 {
-	_cleanup_free_ char *config =
-		read_answer((const char *[]){ "scontrol", "show", "config", NULL });
-	const char *line = strstr(config ?: "", name);
+	return read_answer((const char *[]){ "scontrol", "show", "config", NULL });
+}
+
+/* A setting that the text lacks is empty. */
+static char *find_setting(const char *text, const char *name, char ret_value[SLURM_NAME_MAX])
+{
+	const char *line = strstr(text ?: "", name);
 
 	*ret_value = 0;
 	if (line)
 		sscanf(line + strlen(name), " = %63s", ret_value);
+	return ret_value;
+}
+
+/* False: no answer. */
+static bool read_setting(const char *name, char ret_value[SLURM_NAME_MAX])
+{
+	_cleanup_free_ char *config = read_config();
+
+	find_setting(config, name, ret_value);
 	return config;
 }
 
+/* UINT64_MAX: Slurm does not tell. */
+static uint64_t read_grace_s(const struct slurm_state *job, const char *preempt_type)
+{
+	const char *const of_qos[] = { "sacctmgr", "--noheader", "--parsable2",	     "show",
+				       "qos",	   job->qos,	 "format=GraceTime", NULL };
+	const char *const of_partition[] = { "scontrol", "show", "partition", job->partition,
+					     NULL };
+	const bool is_by_qos = !strcmp(preempt_type, "preempt/qos");
+	_cleanup_free_ char *answer = read_answer(is_by_qos ? of_qos : of_partition);
+	char value[SLURM_NAME_MAX];
+
+	if (answer && is_by_qos)
+		return parse_duration(strsep(&(char *){ answer }, "\n"));
+	return parse_duration(find_setting(answer, " GraceTime", value));
+}
+
+/*
+ * The job's own record does not tell: the end of a grace time sets PreemptTime anew. In doubt the
+ * answer is yes, which costs a directory that stays, and not a job that runs twice.
+ */
 bool slurm_requeues_at_end(const struct slurm_state *job)
 {
-	char version[SLURM_NAME_MAX];
+	_cleanup_free_ char *config = NULL;
+	char value[SLURM_NAME_MAX];
 
-	if (!job->is_preempted || !job->can_requeue ||
-	    (job->phase != SLURM_RUNNING && (uint64_t)time(NULL) < job->preempted_s + GRACE_MIN_S))
+	if (!job->is_preempted || !job->can_requeue)
 		return false;
-	return !read_setting("\nSLURM_VERSION", version) ||
-	       strtol(version, NULL, 10) > LAST_WITHOUT_REQUEUE;
+	config = read_config();
+	if (!config)
+		return true;
+	if (strtol(find_setting(config, "\nSLURM_VERSION", value), NULL, 10) <=
+	    LAST_WITHOUT_REQUEUE)
+		return false;
+	return job->phase == SLURM_RUNNING ||
+	       read_grace_s(job, find_setting(config, "\nPreemptType", value));
 }
 
 bool slurm_cluster_name(char ret_name[SLURM_NAME_MAX])

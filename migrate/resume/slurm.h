@@ -31,10 +31,10 @@ struct slurm_state {
 	} phase;
 	bool can_requeue;
 	bool is_preempted; /* It may still run for its grace time. */
-	uint64_t preempted_s; /* the date of that */
 	uint64_t left_s; /* UINT64_MAX: no limit */
 	uint64_t used_s; /* by this run; UINT64_MAX: unknown */
 	char id[48];
+	char partition[SLURM_NAME_MAX], qos[SLURM_NAME_MAX];
 	uint64_t number, nr_restarts, submitted;
 };
 

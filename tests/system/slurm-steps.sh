@@ -60,6 +60,7 @@ submit direct-later 1h "$SLURM/usr/bin/srun true; $PAUSE; $SLURM/usr/bin/srun to
 submit direct-beside 3s "srun -n 2 sh -c '$PAUSE' & until [ -e waits ]; do sleep 0.5; done
 	$SLURM/usr/bin/srun --overlap true; sleep 2; touch go; wait; echo end >result" --ntasks 2 --nodelist node1
 submit preempted 3s "$TWO_TASKS; cat part.* >>result" --ntasks 2 --nodelist node2
+submit stepless 1h "echo start >>result; $PAUSE; echo end >>result" --nodelist node2
 submit warned 1h "#SBATCH --time=60 --signal=B:USR1@3600
 	trap 'echo warned >>result' USR1; $PAUSE; echo end >>result" --nodelist node1
 submit signalled 1h "echo start >>result; trap 'scontrol requeuehold \$SLURM_JOB_ID' USR1
@@ -81,13 +82,14 @@ submit parts 1h "#SBATCH --ntasks=1 --nodelist=node3
 	srun echo a : echo b | sort >result; $PAUSE"
 
 step "a step that Slurm has killed runs again"
-for name in requeued direct direct-later preempted signalled; do eventually 90 "$name waits" has $name/waits; done
+for name in requeued direct direct-later preempted stepless signalled; do eventually 90 "$name waits" has $name/waits; done
 as_ada scontrol requeuehold "${jobs[requeued]},${jobs[direct]},${jobs[direct-later]}"
 as_ada scancel --batch --signal USR1 "${jobs[signalled]}"
-as_ada srun --quiet --partition urgent --nodelist node2 --cpus-per-task 8 touch preempted/go
+as_ada srun --quiet --partition urgent --nodelist node2 --cpus-per-task 8 touch {preempted,stepless}/go
 for name in requeued direct direct-later signalled; do restart $name; done
 for name in requeued preempted; do must_give $name "start whole whole"; done
-! has 'preempted/cfs-resume-*' || fail "the directory of the preempted job stays"
+must_give stepless "start end"
+for name in preempted stepless; do ! has "$name/cfs-resume-*" || fail "the directory of $name stays"; done
 
 step "a script that calls Slurm's srun by its path is stopped if it may lack a step's result"
 for name in direct direct-later; do

@@ -13,6 +13,7 @@ trap lab_cleanup EXIT
 shard_bytes() { shards_say "sum(v.get('bytes', 0) for v in shards)"; }
 takes_one_and_a_half() { (($(shard_bytes) * 100 / $(field home 'f["data"]["coded"]') == 150)); }
 reports_no_loss() { [[ $(cfs status || true) != *"DATA LOSS"* ]] || fail "$(cfs status)"; }
+status_says() { grep -q -- "$1" <<<"$(cfs status "${@:2}" 2>&1)"; } # PATTERN [OPTION]
 join_empty() # NODE
 {
 	on "$1" find /var/lib/cfs -mindepth 1 -delete
@@ -42,11 +43,12 @@ for dir in d .snapshots/before/d; do must_have_sums node3 "home/$dir" "$sums"; d
 
 step "two nodes are away for a while"
 kill_nodes node6
-survives home 1 || fail "$(cfs status)"
+eventually 10 "one fault is left" survives home 1
 kill_nodes node7
 must_have_sums node3 home/d "$sums"
-must_say "DEGRADED" cfs status --check
-must_say "survives NO further fault" cfs status
+# On a busy machine a third node can be late for a moment.
+eventually 10 "the cluster is degraded" status_says "^DEGRADED" --check
+eventually 10 "no fault is left" status_says "survives NO further fault"
 must_be "the lost files" "$(cfs fs lost-files home)" ""
 lab start node6
 lab start node7

@@ -101,8 +101,7 @@ stop_driven
 
 step "without room for cfs-group, a signal to the group misses a later child"
 no_room="a signal to its group may reach only the processes that have moved, because ulimit -u leaves no room for cfs-group: raise that limit"
-zero_byte="a zero byte in the unread input of /dev/pts/0 would become an end of file: move it when that has been read"
-start_crowded() # NAME UID
+start_crowded() # NAME UID; sets zero_byte
 {
 	start_driven "$1" setpriv --reuid "$2" --regid "$2" --clear-groups
 	does 'import resource, signal, subprocess
@@ -110,6 +109,8 @@ master, slave = os.openpty(); os.write(master, b"a\0b\n")
 signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
 limit = resource.getrlimit(resource.RLIMIT_NPROC)
 resource.setrlimit(resource.RLIMIT_NPROC, (1, limit[1]))'
+	tell 'os.ttyname(slave)'
+	zero_byte="a zero byte in the unread input of $(answer) would become an end of file: move it when that has been read"
 }
 start_crowded crowded 4321
 said=$(on node1 cfs migrate --dry-run --json "$pid" node2)

@@ -78,6 +78,7 @@ waiter_ends 0 "root: no damage remains" "Repaired 1 damaged block "
 step "the server dies"
 start_waiter
 lab kill node2 cfsd
+eventually 30 "node2 is down" is_state node2 DOWN
 hurry
 waiter_ends 1 "root: NOT FULLY CHECKED" "INCOMPLETE: a replica was away" "node2 is down"
 must_contain "the status" "$(on node3 cfs status)" "but did not read every replica"

@@ -167,9 +167,17 @@ bool walk_found(struct walks *w, uint32_t thread, uint64_t dir, const char *name
 
 void walk_arrived(struct walks *w, uint32_t thread, uint64_t ino)
 {
-	struct walk_refusal *k = refusal_of(w, thread);
+	const struct walk_refusal *k = refusal_of(w, thread);
 
 	if (k && k->found.ino == ino)
+		walk_opens(w, thread);
+}
+
+void walk_found_is_gone(struct walks *w, uint32_t thread)
+{
+	struct walk_refusal *k = refusal_of(w, thread);
+
+	if (k)
 		k->found.ino = 0;
 }
 

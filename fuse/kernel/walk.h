@@ -52,8 +52,10 @@ void walk_refused(struct walks *w, uint32_t thread, uint64_t dir, const char *na
    thread of this node can have made. */
 bool walk_found(struct walks *w, uint32_t thread, uint64_t dir, const char *name, uint64_t now_ms,
 		struct wire_attr *ret_found);
-/* The thread goes on with INO: if that is what it was to find, the second attempt is over. */
+/* The thread goes on with INO: if that is what it was to find, the second attempt is over. No OPEN follows if it lacks the right. */
 void walk_arrived(struct walks *w, uint32_t thread, uint64_t ino);
+/* The second attempt goes on, with whatever has the name now. */
+void walk_found_is_gone(struct walks *w, uint32_t thread);
 /* The thread gets ESTALE, for whatever reason. Its next open may thus be a second attempt. */
 void walk_stale(struct walks *w, uint32_t thread);
 /* The thread's open has come to the end of its path. */

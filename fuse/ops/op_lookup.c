@@ -197,7 +197,7 @@ static void found_checked(struct request *rq, int status, const void *rep)
 		tell(rq, &((const struct msg_getattr_rep *)rep)->attr);
 		return;
 	}
-	walk_arrived(rq->t->walks, request_thread(rq), rq->msg.getattr.ino);
+	walk_found_is_gone(rq->t->walks, request_thread(rq));
 	look_up(rq);
 }
 

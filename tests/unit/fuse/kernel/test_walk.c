@@ -81,6 +81,31 @@ Test(walk, the_call_after_a_failed_second_attempt_finds_what_is_there)
 	cr_assert_not(walk_found(w, 5, 1, "a", 400, &got), "whichever file it has opened");
 }
 
+Test(walk, an_open_after_one_that_ended_with_eacces_has_its_second_attempt)
+{
+	struct wire_attr found = { .ino = 10, .mode = S_IFREG }, got;
+
+	for (uint64_t now = 100; now < 400; now += 100, found.ino++) {
+		walk_refused(w, 5, 1, "a", &found, now);
+		walk_stale(w, 5);
+		cr_assert(walk_found(w, 5, 1, "a", now, &got));
+		cr_assert_eq(got.ino, found.ino);
+		walk_arrived(w, 5, found.ino);
+	}
+}
+
+Test(walk, a_second_attempt_that_finds_its_inode_gone_has_no_third)
+{
+	struct wire_attr found = { .ino = 10, .mode = S_IFREG }, got;
+
+	walk_refused(w, 5, 1, "a", &found, 100);
+	walk_stale(w, 5);
+	walk_found_is_gone(w, 5);
+	cr_assert_not(walk_found(w, 5, 1, "a", 100, &got));
+	walk_refused(w, 5, 1, "a", &found, 100);
+	cr_assert_not(walk_found(w, 5, 1, "a", 100, &got));
+}
+
 Test(walk, the_next_daemon_knows_what_was_refused)
 {
 	struct wire_attr found = { .ino = 10, .mode = S_IFREG }, got;

@@ -5,7 +5,7 @@
 #
 # pjdfstest passes on the kernels of Debian, on a node that is not the server. DIRECTORY is as
 # tests/suites takes it.
-# shellcheck disable=SC2016
+# shellcheck disable=SC2016,SC2154 # slow_guests_up sets slowdown
 . "$(dirname "$0")/../lib/functions.sh"
 requires_guests
 [[ -x ${CFS_SUITES:-/nonexistent}/pjdfstest/pjdfstest ]] || skip 'needs a built pjdfstest in the directory $CFS_SUITES'

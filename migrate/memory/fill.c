@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <linux/userfaultfd.h>
+#include <poll.h>
 #include <sched.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
@@ -25,6 +26,7 @@
 #define STEP_PAGES 64u /* a fault waits for at most one step */
 #define FAULT_PAGES 16u /* a program seldom wants only one page */
 #define EVENTS_MAX 32
+#define SETTLE_MS 100 /* for a thread with a report to get a processor and fall asleep */
 #define GUARD_SLACK 64 /* descriptors of ended processes that may stay queued */
 
 struct fault {
@@ -41,6 +43,10 @@ struct space {
 	struct layout layout;
 	bool is_child; /* it was forked after the move */
 	struct fault *faults;
+	/* Since the layout was confirmed, missing pages were freed. These threads waited each time.
+	 */
+	bool has_freed_missing;
+	struct tids freers;
 	bool is_gone; /* the process has ended or called exec */
 	struct space *prev, *next;
 };
@@ -150,6 +156,71 @@ static bool may_lack_pages(const struct space *parent, const struct space *child
 	return false;
 }
 
+static bool has_tid(const struct tids *tids, pid_t tid)
+{
+	for (size_t i = 0; i < tids->nr; i++)
+		if (tids->v[i] == tid)
+			return true;
+	return false;
+}
+
+/* Keeps those of TIDS that are in OTHERS, or with IS_IN false those that are not. */
+static void keep_tids(struct tids *tids, const struct tids *others, bool is_in)
+{
+	size_t nr = 0;
+
+	for (size_t i = 0; i < tids->nr; i++)
+		if (has_tid(others, tids->v[i]) == is_in)
+			tids->v[nr++] = tids->v[i];
+	tids->nr = nr;
+}
+
+static bool has_report(const struct space *s)
+{
+	return probe(s, (uintptr_t)s->fill->unreadable) == -EAGAIN;
+}
+
+/* The threads that wait for their reports to be read. Each report that is read wakes them all. */
+static struct job_waiters find_waiters(const struct space *s)
+{
+	const struct fill_conf *conf = &s->fill->conf;
+	struct job_waiters w = { 0 };
+
+	for (int ms = 0; ms < SETTLE_MS && has_report(s) && job_threads_exist(conf->job); ms++) {
+		w = job_threads_waiting(conf->job, conf->intake, s->is_child ? 0 : s->proc->pid);
+		if (w.freeing.nr || w.forking.nr)
+			break;
+		usleep(1000);
+	}
+	return w;
+}
+
+/* The pieces of LIST from FIRST on were freed by a report. WAITING waited before it was read. */
+static void note_freers(struct space *s, const struct pieces *list, size_t first,
+			const struct tids *waiting)
+{
+	for (size_t i = first; i < list->nr; i++) {
+		if (!find_missing(s, &list->v[i]))
+			continue;
+		if (!s->has_freed_missing)
+			s->freers = *waiting;
+		s->has_freed_missing = true;
+		keep_tids(&s->freers, waiting, true);
+	}
+}
+
+/*
+ * A thread that waited for a report has begun its fork afterwards. That excuses one fork, because
+ * the next report may be that of a forking thread which was not asleep just now.
+ */
+static bool fork_follows_freeing(struct space *s, const struct tids *forking)
+{
+	const size_t nr = s->freers.nr;
+
+	keep_tids(&s->freers, forking, false);
+	return forking->nr && nr - s->freers.nr == forking->nr;
+}
+
 /* Comes before each use of the layout. Returns as copy_range() does. */
 static int confirm_layout(struct space *s)
 {
@@ -165,6 +236,8 @@ static int confirm_layout(struct space *s)
 	if (r)
 		return s->is_gone ? 0 : r;
 	layout_confirm(&s->layout);
+	s->has_freed_missing = false;
+	s->freers.nr = 0;
 	return layout_error(&s->layout);
 }
 
@@ -379,8 +452,10 @@ static int add_space(struct fill *f, struct intake_process *proc, const struct l
 
 /* ---- events ---- */
 
-static int take_event(struct space *s, const struct uffd_msg *m)
+/* FREEING: the threads that were seen waiting in such a call while the event was queued. */
+static int take_event(struct space *s, const struct uffd_msg *m, const struct tids *freeing)
 {
+	const size_t nr_discarded = s->layout.discarded.nr, nr_unmapped = s->layout.unmapped.nr;
 	struct fault *fault;
 
 	switch (m->event) {
@@ -403,6 +478,8 @@ static int take_event(struct space *s, const struct uffd_msg *m)
 	default:
 		return -EPROTO;
 	}
+	note_freers(s, &s->layout.discarded, nr_discarded, freeing);
+	note_freers(s, &s->layout.unmapped, nr_unmapped, freeing);
 	return layout_error(&s->layout) ?: s->layout.is_ambiguous ? refuse_crossing(s->fill) : 0;
 }
 
@@ -413,23 +490,34 @@ static int read_event(const struct space *s, struct uffd_msg *ret)
 }
 
 /*
- * Takes events up to a fork, for which it returns -EMFILE. That event needs a descriptor. If there
- * is none to be had, the kernel queues it again, and the parent goes on waiting.
+ * The same, but -EMFILE for a fork. That event needs a descriptor. If there is none to be had, the
+ * kernel queues it again, and the parent goes on waiting.
  */
-static int take_events(struct space *s)
+static int read_unless_fork(const struct space *s, struct uffd_msg *ret)
 {
 	struct rlimit files;
-	struct uffd_msg m;
-	int r = 0;
+	int r;
 
 	if (getrlimit(RLIMIT_NOFILE, &files) ||
 	    setrlimit(RLIMIT_NOFILE, &(struct rlimit){ 0, files.rlim_max }))
-		return -errno;
-	for (int i = 0; i < EVENTS_MAX && !r; i++) {
-		r = read_event(s, &m);
-		r = r ? r : take_event(s, &m);
-	}
+		return -errno ?: -EIO;
+	r = read_event(s, ret);
 	setrlimit(RLIMIT_NOFILE, &files);
+	return r;
+}
+
+/* Takes events up to a fork. RET_WAITERS are from before the last one was read. */
+static int take_events(struct space *s, struct job_waiters *ret_waiters)
+{
+	struct uffd_msg m;
+	int r = 0;
+
+	for (int i = 0; i < EVENTS_MAX && !r; i++) {
+		if (poll(&(struct pollfd){ s->uffd, POLLIN, 0 }, 1, 0) < 1)
+			return -EAGAIN;
+		*ret_waiters = find_waiters(s);
+		r = read_unless_fork(s, &m) ?: take_event(s, &m, &ret_waiters->freeing);
+	}
 	return r;
 }
 
@@ -437,7 +525,7 @@ static int take_events(struct space *s)
  * The kernel does not report MADV_WIPEONFORK and MADV_DONTFORK, so this looks them up while the
  * parent waits. The events that come first were queued after the fork.
  */
-static int take_fork(struct space *s)
+static int take_fork(struct space *s, const struct tids *forking)
 {
 	const struct fill_conf *conf = &s->fill->conf;
 	struct ranges uninherited = { 0 };
@@ -450,10 +538,10 @@ static int take_fork(struct space *s)
 	for (size_t i = 0; i < uninherited.nr; i++)
 		layout_unmap(&child, uninherited.v[i].start, uninherited.v[i].end);
 	while (!r && !(r = read_event(s, &m)) && m.event != UFFD_EVENT_FORK)
-		r = take_event(s, &m);
+		r = take_event(s, &m, &(struct tids){ 0 });
 	if (!r)
 		r = add_space(s->fill, s->proc, &child, (int)m.arg.fork.ufd);
-	if (!r && may_lack_pages(s, s->fill->spaces->prev))
+	if (!r && may_lack_pages(s, s->fill->spaces->prev) && !fork_follows_freeing(s, forking))
 		r = refuse_crossing(s->fill);
 	ranges_release(&uninherited);
 	layout_release(&child);
@@ -464,11 +552,12 @@ static int take_fork(struct space *s)
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
 	struct space *s = poll->data;
-	int r = status ? status : take_events(s);
+	struct job_waiters waiters = { 0 };
+	int r = status ? status : take_events(s, &waiters);
 
 	(void)events;
 	if (r == -EMFILE)
-		r = take_fork(s);
+		r = take_fork(s, &waiters.forking);
 	if (r == -EAGAIN)
 		r = 0;
 	if (!r)

@@ -2,7 +2,9 @@
 #include "migrate/memory/job_threads.h"
 
 #include <errno.h>
+#include <sched.h>
 #include <string.h>
+#include <sys/syscall.h>
 
 #include "common/proc.h"
 #include "migrate/memory/areas.h"
@@ -57,6 +59,13 @@ static int add_areas_of(pid_t pid, bool *is_first, struct ranges *areas)
 	return areas->err;
 }
 
+static bool fits(const struct tree_proc *proc, const struct intake *intake, uint32_t pid)
+{
+	const uint32_t its = (uint32_t)proc->nspid;
+
+	return pid ? its == pid : !intake_find(intake, its);
+}
+
 int job_threads_uninherited(pid_t job, const struct intake *intake, uint32_t pid,
 			    struct ranges *areas)
 {
@@ -66,14 +75,60 @@ int job_threads_uninherited(pid_t job, const struct intake *intake, uint32_t pid
 
 	for (int round = 0; round < SEARCHES_MAX && is_first && !r; round++) {
 		r = tree_read(&tree, job);
-		for (size_t i = 1; i < tree.nr && !r; i++) {
-			uint32_t its = (uint32_t)tree.procs[i].nspid;
-
-			if (pid ? its == pid : !intake_find(intake, its))
+		for (size_t i = 1; i < tree.nr && !r; i++)
+			if (fits(&tree.procs[i], intake, pid))
 				r = add_areas_of(tree.procs[i].pid, &is_first, areas);
-		}
 	}
 	return r == -ESRCH ? 0 : r;
+}
+
+/* NULL: neither. */
+static struct tids *list_for(struct job_waiters *w, struct thread_call call)
+{
+	switch (call.nr) {
+	case SYS_brk:
+	case SYS_madvise:
+	case SYS_mmap:
+	case SYS_mremap:
+	case SYS_munmap:
+		return &w->freeing;
+	case SYS_clone:
+		return call.args[0] & CLONE_VM ? NULL : &w->forking;
+#ifdef SYS_fork
+	case SYS_fork:
+		return &w->forking;
+#endif
+	default:
+		return NULL;
+	}
+}
+
+/* False: there are too many. */
+static bool add_waiters_of(pid_t pid, struct job_waiters *w)
+{
+	_cleanup_dir_ DIR *threads = tree_threads(pid);
+
+	DIR_FOREACH_NUMBER(threads, tid) {
+		struct tids *list = list_for(w, tree_thread_call(pid, tid));
+
+		if (list && list->nr == JOB_WAITERS_MAX)
+			return false;
+		if (list)
+			list->v[list->nr++] = tid;
+	}
+	return true;
+}
+
+struct job_waiters job_threads_waiting(pid_t job, const struct intake *intake, uint32_t pid)
+{
+	_cleanup_tree_ struct tree tree = { 0 };
+	struct job_waiters w = { 0 };
+
+	tree_read(&tree, job);
+	for (size_t i = 1; i < tree.nr; i++)
+		if (fits(&tree.procs[i], intake, pid) && !add_waiters_of(tree.procs[i].pid, &w))
+			return (struct job_waiters){ 0 };
+	return w;
 }
 
 bool job_threads_exist(pid_t job)

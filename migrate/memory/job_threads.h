@@ -15,6 +15,19 @@
  */
 int job_threads_uninherited(pid_t job, const struct intake *intake, uint32_t pid,
 			    struct ranges *areas);
+
+enum { JOB_WAITERS_MAX = 16 };
+
+/* Threads that sleep in a call which userfaultfd reports. */
+struct job_waiters {
+	struct tids {
+		size_t nr;
+		pid_t v[JOB_WAITERS_MAX];
+	} freeing, forking;
+};
+
+/* Those of the processes that fit PID, as above. If there are too many, it finds none. */
+struct job_waiters job_threads_waiting(pid_t job, const struct intake *intake, uint32_t pid);
 /* False if every process below JOB has only one thread. */
 bool job_threads_exist(pid_t job);
 

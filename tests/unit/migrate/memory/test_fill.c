@@ -345,6 +345,39 @@ Test(fill, a_fork_after_a_discard_succeeds)
 	cr_assert_eq(play(fork_after_a_discard), 0);
 }
 
+static void *rest(void *unused)
+{
+	pause();
+	return unused;
+}
+
+static void check_what_was_freed(void)
+{
+	for (uint8_t *at = part(1); at < part(2); at += PAGE_BYTES)
+		MUST(!*(uint64_t *)at);
+	check_another_part();
+}
+
+/* On one processor, the filler runs only while this thread waits for a report to be read. */
+static void discard_and_fork_beside_a_thread(void)
+{
+	pthread_t thread;
+
+	MUST(!pthread_create(&thread, NULL, rest, NULL));
+	sched_setscheduler(0, SCHED_FIFO | SCHED_RESET_ON_FORK, &(struct sched_param){ 1 });
+	MUST(!madvise(part(1), PART, MADV_DONTNEED));
+	in_child(check_what_was_freed, NULL);
+}
+
+Test(fill, a_thread_may_fork_right_after_its_own_discard)
+{
+	cpu_set_t one = { 0 };
+
+	CPU_SET((unsigned)sched_getcpu(), &one);
+	cr_assert_eq(sched_setaffinity(0, sizeof(one), &one), 0);
+	cr_assert_eq(play(discard_and_fork_beside_a_thread), 0);
+}
+
 /* As realloc(3) and free(3) do with large blocks. The kernel reuses each hole at once. */
 static void *grow_and_unmap(void *first)
 {

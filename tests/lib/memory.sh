@@ -18,7 +18,8 @@ start() # ARGUMENT...
 	# The pipe and the shell stay on node1, so its output and its exit status arrive there.
 	on node1 sh -c "cd /; : >/run/memory.out; setsid -f sh -c '{ $program $*; echo status \$?; } 2>&1 | cat >>/run/memory.out' </dev/null >/dev/null 2>&1"
 	eventually 10 "it is ready" has_said ready 2
-	pid=$(on node1 pgrep -ox move_memory)
+	# The stub of an earlier run's child can still be there, so take the parent of the newest.
+	pid=$(on node1 sh -c 'ps -o ppid= $(pgrep -nx move_memory)' | tr -d ' ')
 	checks=0
 }
 

@@ -124,9 +124,6 @@ static void print_dry_run(const char *pid, const char *node, const struct move_w
 			printf("    %s\n", differences[i].text);
 	fflush(stdout);
 	print_warnings(pid, "can move", warnings);
-	if (w->lacks_depends)
-		print_error("cfs migrate: a node runs an older version of CFS, which cannot list "
-			    "what the process would depend on\n");
 }
 
 static json_t *dry_run_json(uint32_t pid, const char *node, const struct move_wait *w,
@@ -140,7 +137,7 @@ static json_t *dry_run_json(uint32_t pid, const char *node, const struct move_wa
 		json_array_append_new(reasons, json_string(ESCAPED_PATH(line)));
 	return json_pack("{sI ss sb so sO? ss?}", "pid", (json_int_t)pid, "node",
 			 ESCAPED_PATH(node), "can_move", !answer->error, "reasons", reasons,
-			 "depends", answer->error || w->lacks_depends ? NULL : w->depends,
+			 "depends", answer->error ? NULL : w->depends,
 			 "warning",
 			 !answer->error && *answer->reason ? ESCAPED_PATH(answer->reason) : NULL);
 }

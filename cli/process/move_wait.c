@@ -103,13 +103,6 @@ static void take_news(struct move_wait *w, struct goto_news *news)
 	case GOTO_NEWS_DEPENDENCY:
 		add_dependency(w, news->line);
 		break;
-	case GOTO_NEWS_NO_DEPENDS:
-		w->lacks_depends = true;
-		break;
-	case GOTO_NEWS_NO_CANCEL:
-		print_error("cfs migrate: the move continues: a node runs an older version of CFS, "
-			    "which cannot cancel it\n");
-		move_wait_exit_interrupted();
 	default:
 		break;
 	}

@@ -13,7 +13,6 @@ struct move_wait {
 	json_t *line; /* if set, it is printed with the progress added, in place of the bar */
 	json_t *depends; /* an array, to which objects with kind, node and detail are added */
 	uint64_t deadline_ms; /* monotonic_ms() at which the move is cancelled; 0: never */
-	bool lacks_depends; /* a node is too old to list them */
 };
 
 /* Gives the next SIGINT to HANDLER, unless the program was started with that signal ignored. */

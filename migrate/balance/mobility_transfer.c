@@ -60,11 +60,6 @@ static void check_list(struct source *s, uint32_t cpid, const struct mignodes *l
 			    "mignodes of process %u does not list %s: choose one of its nodes, or "
 			    "write all to that file",
 			    cpid, target);
-	else if (!transfer_is_at_target(s, TRANSFER_mobility))
-		source_fail(s, -EOPNOTSUPP,
-			    "%s: mignodes of process %u would be lost with that version of CFS: "
-			    "upgrade the node, or write all to that file",
-			    target, cpid);
 }
 
 /* Checks the lists of the tree, and appends them to OUT if that is not NULL. */
@@ -136,7 +131,7 @@ static void save(struct source *s)
 
 	collect_lists(s, &lists);
 	r = write_file(s->images_path, LISTS_FILE, &lists);
-	if (!r && transfer_is_at_target(s, TRANSFER_mobility))
+	if (!r && s->p.kind == SOURCE_MOVE)
 		r = save_history(s);
 	if (r)
 		source_fail(s, r, "cannot save the files mignodes and mighist: %s", strerror(-r));

@@ -20,6 +20,7 @@
 #include "common/log.h"
 #include "common/proc.h"
 #include "common/unix.h"
+#include "migrate/files/unclaimed.h"
 #include "migrate/job/chan.h"
 #include "migrate/deputy/order.h"
 #include "migrate/process/inherit.h"
@@ -63,10 +64,13 @@ static void started(void *ctx, int status, const struct msg_job_start_rep *rep)
 static void over(void *ctx, int status, bool output_lost)
 {
 	struct deputy *d = ctx;
+	char text[1024];
 
 	/* As a command that cannot write its output does. */
 	if (d->started && output_lost && !status)
 		status = W_EXITCODE(EXIT_LOST, 0);
+	if (d->unclaimed && unclaimed_remove(TAKE_PTR(d->unclaimed), text, sizeof(text)))
+		deputy_say(d, "cfs restart", text);
 	close_streams(d);
 	if (follow_is_emptied(d->follow))
 		descendants_end(d);

@@ -51,6 +51,7 @@ struct deputy {
 	struct terminal *terminal; /* NULL: it has none */
 	struct deputy_signals signals;
 	struct descendants descendants;
+	struct private_base *unclaimed; /* of a restart (migrate/files/unclaimed.h); or NULL */
 	uv_poll_t from_stub, parent;
 	uv_signal_t child;
 };

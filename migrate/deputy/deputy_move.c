@@ -20,7 +20,6 @@ struct move {
 	uint32_t gid, flags;
 	struct rpc_conn *conn; /* valid while the move is unanswered: its end answers all calls */
 	bool is_over, asks_progress, is_cancelling;
-	bool has_old_source; /* the process's node, or one on the way there, has version 0.1.0 */
 	uv_poll_t from_command;
 	uv_timer_t cancel_again;
 };
@@ -46,13 +45,7 @@ static void finish(struct move *m, int error, const char *reason)
 	stop_serving(m);
 	if (target && target->use == NODE_DRAINED)
 		snprintf(answer.drained_node, sizeof(answer.drained_node), "%s", target->name);
-	if (!error && m->has_old_source)
-		snprintf(answer.reason, sizeof(answer.reason),
-			 "%s%sits processor times may start again, because its node or its home "
-			 "runs version 0.1.0 of CFS: upgrade that node first",
-			 reason, *reason ? "; " : "");
-	else
-		snprintf(answer.reason, sizeof(answer.reason), "%s", reason);
+	snprintf(answer.reason, sizeof(answer.reason), "%s", reason);
 	send(m->d->sock, &answer, sizeof(answer), MSG_NOSIGNAL);
 }
 
@@ -97,23 +90,6 @@ static void ask_progress(struct move *m)
 					     progress_answered, m);
 }
 
-static void age_answered(void *ctx, int status, const void *msg)
-{
-	const struct msg_move_progress_rep *rep = msg;
-	struct move *m = ctx;
-
-	m->has_old_source = (status ? status : error_of(rep->error)) == -ENOSYS;
-}
-
-/* Version 0.1.0 saves no clocks and does not say so. It is the only one without this message. */
-static void ask_age(struct move *m)
-{
-	const struct msg_move_progress_req req = { .cpid = m->req.cpid };
-
-	if (!m->req.save || !*m->req.save)
-		rpc_call(m->conn, MSG_move_progress, &req, ASK_TIMEOUT_MS, age_answered, m);
-}
-
 /* ---- cancel ---- */
 
 static void send_cancel(uv_timer_t *timer);
@@ -127,15 +103,10 @@ static void cancel_answered(void *ctx, int status, const void *msg)
 	if (m->is_over)
 		return;
 	if (m->flags & GOTO_CANCEL) {
-		if (error == -ENOSYS)
-			finish(m, -EOPNOTSUPP,
-			       "a node runs an older version of CFS, which cannot cancel a move");
-		else if (status)
+		if (status)
 			finish_unanswered(m, status);
 		else
 			finish(m, error, rep->reason);
-	} else if (error == -ENOSYS) {
-		send_news(m, &(struct goto_news){ .kind = GOTO_NEWS_NO_CANCEL });
 	} else if (error && error != -EALREADY) {
 		/* The cancel may have overtaken the request to move. */
 		uv_timer_start(&m->cancel_again, send_cancel, CANCEL_AGAIN_MS, 0);
@@ -214,15 +185,7 @@ static void goto_flags_answered(void *ctx, int status, const void *msg)
 	int error = status ? status : error_of(rep->error);
 	struct move *m = ctx;
 
-	if (error == -ENOSYS && m->flags == GOTO_DRY) {
-		send_news(m, &(struct goto_news){ .kind = GOTO_NEWS_NO_DEPENDS });
-		m->req.dry = 1;
-		send_request(m, MSG_goto, &m->req, goto_answered);
-	} else if (error == -ENOSYS) {
-		finish(m, -EOPNOTSUPP,
-		       "a node runs an older version of CFS, which has no lazy moves: upgrade it, "
-		       "or leave out --lazy");
-	} else if (status) {
+	if (status) {
 		finish_unanswered(m, status);
 	} else {
 		send_dependencies(m, text_of(rep->depends.p, rep->depends.len));
@@ -254,7 +217,6 @@ static void connected(void *ctx, int status, struct rpc_conn *conn)
 		send_cancel(&m->cancel_again);
 	} else {
 		uv_poll_start(&m->from_command, UV_READABLE, on_command);
-		ask_age(m);
 		if (m->flags)
 			send_goto_flags(m);
 		else

@@ -34,6 +34,7 @@
 #include "migrate/deputy/deputy_caller.h"
 #include "migrate/deputy/deputy_jobs.h"
 #include "migrate/deputy/deputy_move.h"
+#include "migrate/files/unclaimed.h"
 #include "migrate/process/inherit.h"
 #include "migrate/process/limits.h"
 #include "migrate/process/mobility.h"
@@ -435,6 +436,7 @@ static int move(struct deputy *d, struct asked *a, uint32_t node)
 
 static int load(struct deputy *d, struct asked *a)
 {
+	static struct private_base unclaimed;
 	struct msg_job_load_rep *rep;
 	void *out = NULL;
 	int r = ask(d, a, d->client.id.id, &out);
@@ -444,6 +446,9 @@ static int load(struct deputy *d, struct asked *a)
 	rep = out;
 	if (rep->error)
 		return refuse(a, -ECANCELED, "%s", rep->reason);
+	deputy_be_root(true);
+	unclaimed_take(rep->job, d->unclaimed = &unclaimed);
+	deputy_be_root(false);
 	if (rep->tty) {
 		d->tty = rep->tty;
 		d->plain = false;

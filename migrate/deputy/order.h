@@ -75,9 +75,7 @@ enum goto_request {
 
 enum goto_news_kind {
 	GOTO_NEWS_PROGRESS, /* in answer to GOTO_REQUEST_PROGRESS, unless a node cannot tell */
-	GOTO_NEWS_NO_CANCEL, /* the process's node is too old to cancel a move */
-	GOTO_NEWS_DEPENDENCY, /* with GOTO_DRY: `line` is a line of the message depends */
-	GOTO_NEWS_NO_DEPENDS, /* with GOTO_DRY: a node is too old to list them */
+	GOTO_NEWS_DEPENDENCY = 2, /* with GOTO_DRY: `line` is a line of the message depends */
 };
 
 /* Precedes the run_answer. The command tells the two apart by their sizes. */

@@ -220,12 +220,9 @@ int criu_dump(struct criu *c, const char *images_dir, pid_t pid, bool leave, con
 {
 	CriuOpts o = CRIU_OPTS__INIT;
 	CriuReq req = CRIU_REQ__INIT;
-	char log[] = "dump.log", tmp[] = "/tmp", home[] = "/home", root[] = "/root", *overlays[] = { tmp, home, root };
+	char log[] = "dump.log";
 
 	common_opts(c, &o, images_dir, log, options);
-	/* An overlay cannot say which file a watch of inotify(7) is on, so CRIU has to look for it there. */
-	o.irmap_scan_paths = overlays;
-	o.n_irmap_scan_paths = sizeof(overlays) / sizeof(overlays[0]);
 	o.has_pid = true;
 	o.pid = pid;
 	o.has_leave_stopped = o.leave_stopped = leave;

@@ -79,6 +79,42 @@ enum reset_history reset_examine(int file, const struct reset_point *then,
 	return history;
 }
 
+/* ---- what to do ---- */
+
+/*
+ * Would a process that had not been interrupted have met these changes? Its locks would have kept
+ * them out, and it would have kept its inode. One that cannot see them would write into the void.
+ */
+static bool could_meet(const struct reset_case *c)
+{
+	if (c->use & POINT_CLOSED)
+		return true;
+	if (!c->is_same_inode || c->is_locked)
+		return false;
+	if (!(c->use & POINT_READS) && (c->has_grown || !(c->use & POINT_SEEKS)))
+		return true;
+	return !c->has_locks && (c->has_grown || (c->use & POINT_READS && c->size >= c->saved_size));
+}
+
+enum reset_action reset_decide(const struct reset_case *c)
+{
+	const enum reset_history history = c->hint & RESET_JOB_RESTED ? HISTORY_OTHERS : c->history;
+	/* as by a shell's > */
+	const bool is_reset = !c->has_grown && !(c->use & POINT_CLOSED) &&
+			      (c->hint & RESET_BY_SCRIPT || !c->size);
+
+	if (c->history == HISTORY_JOB_APPENDED || c->history == HISTORY_JOB_REWROTE)
+		return c->history == HISTORY_JOB_APPENDED ? RESET_CUT : RESET_UNDO;
+	if (c->hint & RESET_WITH_DIRECTORY || history == HISTORY_UNKNOWN ||
+	    (is_reset && (c->use & POINT_SEEKS || c->hint & RESET_BY_SCRIPT)))
+		return RESET_REPLACE;
+	if (history != HISTORY_MIXED && could_meet(c))
+		return history == HISTORY_OTHERS_THEN_JOB ? RESET_CUT : RESET_NOTHING;
+	if (!is_reset && c->hint & RESET_ACCEPTS_CHANGES)
+		return RESET_NOTHING;
+	return is_reset || c->is_forced ? RESET_REPLACE : RESET_STOP;
+}
+
 /* ---- keeping and resetting ---- */
 
 struct keeping {

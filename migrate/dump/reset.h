@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The rule for the cluster's files at a restart: CFS resets a file only as far as it knows that the
+ * The rule for files at a restart: CFS resets a file only as far as it knows that the
  * job itself has made the change, and it keeps what it replaces (docs/design/authors.md).
  * Everything blocks. Results are 0 or -errno.
  */
@@ -41,6 +41,36 @@ enum reset_history {
 	HISTORY_OTHERS_THEN_JOB, /* The job has only appended, after all their changes. */
 	HISTORY_MIXED,
 };
+
+/* How the job uses a file. Checkpoints store the first two. */
+enum {
+	POINT_READS = 1, /* It can see what others write there. */
+	POINT_SEEKS = 2, /* It writes without O_APPEND. */
+	POINT_CLOSED = 4,
+};
+
+/* A file that is not as it was saved. */
+struct reset_case {
+	enum reset_history history;
+	unsigned use; /* POINT_* */
+	unsigned hint; /* RESET_*, as in job_load */
+	bool is_same_inode;
+	bool is_locked, has_locks; /* by the job: this file, and any */
+	bool has_grown; /* It still begins with all its saved contents. */
+	bool is_forced;
+	uint64_t size, saved_size;
+};
+
+enum reset_action {
+	RESET_NOTHING,
+	RESET_CUT, /* the job's own appends */
+	RESET_UNDO, /* the job's own changes, by putting the saved contents back */
+	RESET_REPLACE, /* the same, although others may have made them */
+	RESET_STOP,
+};
+
+/* Pure. */
+enum reset_action reset_decide(const struct reset_case *c);
 
 /* AUTHOR_NONE if the images in DIR have none. */
 uint32_t reset_load_author(const char *dir);

@@ -153,7 +153,7 @@ static int correct_process(void *ctx, ProtobufCMessage *msg)
 /*
  * CRIU restores an absolute timer by adding the whole seconds of the clock to the time that was
  * left. So it would expire up to a second early, and one that is disarmed would expire, too.
- * deadlines_transfer.c then sets one on the wall clock exactly, unless the target is too old.
+ * deadlines_transfer.c then sets one on the wall clock exactly.
  */
 static int correct_timerfd(void *ctx, ProtobufCMessage *msg)
 {

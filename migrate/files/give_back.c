@@ -23,7 +23,6 @@ struct merge {
 	struct private_file *changed; /* of those, with the directories above them */
 	struct private_file *dirs;    /* the directories that were put, as home has them; `link` is their path there */
 	struct private_file *kept;    /* what cannot go home, with the directories above it */
-	struct private_file *unclaimed; /* PRIVATE_UNCLAIMED files that home lacks and the job has not used */
 	bool leaves[PRIVATE_DIRS + 1]; /* something there does not go home, and may be what it has removed under another name */
 	unsigned nr_lines;
 };
@@ -51,7 +50,6 @@ static bool goes_home(mode_t mode)
 enum removal removal_of(struct private_file *now, const struct wire_pfile *base)
 {
 	const struct wire_pfile *f = private_find(now, base->path);
-	bool is_hidden = base->mark; /* It was in the layers, so it needs nothing there to hide it. */
 	char above[PATH_MAX];
 
 	if (f)
@@ -60,9 +58,8 @@ enum removal removal_of(struct private_file *now, const struct wire_pfile *base)
 		f = private_find(now, above);
 		if (f && !S_ISDIR(f->mode))
 			return goes_home(f->mode) ? REMOVED_FIRST : REMOVED_LAST;
-		is_hidden |= f && f->opaque;
 	}
-	return is_hidden ? REMOVED_LAST : REMOVED_NOT;
+	return base->mark ? REMOVED_LAST : REMOVED_NOT; /* Without a mark it has never been in the layers. */
 }
 
 static void say(struct merge *m, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
@@ -105,30 +102,9 @@ static bool has_changed(const struct merge *m, const struct wire_pfile *f)
 		if (fd < 0 || private_read(fd, f->size, NULL, NULL, &sum))
 			return true;
 	}
-	return private_mark(f, sum) != (base->mark | 1);
+	return private_mark(f, sum) != base->mark;
 }
 
-/* See private_base_adopt(). */
-static bool home_lacks(const struct wire_pfile *base)
-{
-	return base && base->mark && !(base->mark & 1);
-}
-
-/* If the job brings a directory back, it also brings back all that was in it. */
-static int claim_by_directory(struct merge *m)
-{
-	char above[PATH_MAX];
-	int r = 0;
-
-	private_sort(&m->unclaimed);
-	PRIVATE_FOREACH(m->unclaimed, e)
-		if (!r && private_parent(e->f.path, above) && private_find(m->changed, above) &&
-		    home_lacks(private_find(m->conf->base->files, above)))
-			r = add_with_parents(m, &m->changed, private_find(m->now, e->f.path));
-	return r;
-}
-
-/* Shared memory is of no use when those who shared it are gone. */
 static int find_changes(struct merge *m)
 {
 	int r = private_read_layers(m->conf->layers, &m->now);
@@ -139,22 +115,13 @@ static int find_changes(struct merge *m)
 		r = 0;
 	}
 	PRIVATE_FOREACH(m->now, e) {
-		const struct wire_pfile *base = private_find(m->conf->base->files, e->f.path);
-		bool is_changed;
-
-		if (r || !goes_home(e->f.mode))
+		if (r || !goes_home(e->f.mode) || !has_changed(m, &e->f))
 			continue;
-		is_changed = has_changed(m, &e->f);
-		if (!is_changed && !home_lacks(base))
-			continue;
-		if (private_dir_of(e->f.path) == PRIVATE_SHM && !m->conf->is_return)
+		if (private_dir_of(e->f.path) == PRIVATE_SHM && m->conf->is_reunion)
 			m->leaves[PRIVATE_SHM] = true;
-		else if (!is_changed && base->opaque & PRIVATE_UNCLAIMED && !private_was_read(m->conf->layers, base->path))
-			r = private_set(&m->unclaimed, base);
 		else
 			r = add_with_parents(m, &m->changed, &e->f);
 	}
-	r = r ?: claim_by_directory(m);
 	private_sort(&m->changed);
 	return r;
 }
@@ -285,16 +252,12 @@ static int put_or_keep(struct merge *m, struct wire_pfile f)
 	return r ? add_with_parents(m, &m->kept, private_find(m->now, f.path)) : 0;
 }
 
-/* The logs go first: what has come home under another name of the same file would be appended once more. */
 static int put_all(struct merge *m)
 {
-	_cleanup_files_ struct private_file *complete = NULL, *links = NULL;
+	_cleanup_files_ struct private_file *links = NULL;
 
 	PRIVATE_FOREACH(m->changed, e)
-		if (m->conf->complete_log(m->conf, e->f.path) && private_set(&complete, &e->f))
-			return -ENOMEM;
-	PRIVATE_FOREACH(m->changed, e)
-		if (!private_find(complete, e->f.path) && (is_new_link(m, &e->f) ? private_set(&links, &e->f) : put_or_keep(m, e->f)))
+		if (is_new_link(m, &e->f) ? private_set(&links, &e->f) : put_or_keep(m, e->f))
 			return -ENOMEM;
 	PRIVATE_FOREACH(links, e)
 		if (put_or_keep(m, with_other_name(m, links, e->f)))
@@ -331,48 +294,10 @@ static void remove_all(struct merge *m, enum removal when)
 	}
 }
 
-/* At home, another program's lock would never be released. But the file may be a result of the job, so it is not dropped. */
-static int keep_unclaimed(struct merge *m)
-{
-	PRIVATE_FOREACH(m->unclaimed, e) {
-		if (private_find(m->changed, e->f.path))
-			continue;
-		if (add_with_parents(m, &m->kept, private_find(m->now, e->f.path)))
-			return -ENOMEM;
-		say(m, "/%s is not copied back, because the process has not changed it and its creator is unknown: take it from the kept files if you need it\n", e->f.path);
-		e->f.mark |= 1; /* The next merge does not keep it again. */
-		private_base_note(m->conf->base, &e->f);
-	}
-	return 0;
-}
-
-/* The directory is the user's only when all is in it. */
-static int keep_here(struct merge *m)
-{
-	const struct give_back_conf *conf = m->conf;
-	_cleanup_close_ int dir = -1, archive = -1;
-	char path[PATH_MAX];
-	int r;
-
-	snprintf(path, sizeof(path), "%s/cfs-kept-XXXXXX", conf->keep);
-	if (!mkdtemp(path) || (dir = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)) < 0 ||
-	    (archive = openat(dir, PRIVATE_ARCHIVE, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600)) < 0 || unlinkat(dir, PRIVATE_ARCHIVE, 0))
-		return -errno;
-	private_sort(&m->kept);
-	PRIVATE_FOREACH(m->kept, e)
-		e->f.opaque = false;
-	r = private_pack(conf->layers, m->kept, archive);
-	r = r ? r : private_unpack(dir, archive, 01777);
-	if (fchown(dir, conf->base->origin.uid, conf->base->origin.gid) && !r)
-		r = -errno;
-	if (!r)
-		fprintf(conf->say, "the files that were not copied back are kept on %s in %s\n", conf->node, path);
-	return r;
-}
-
 int give_back(const struct give_back_conf *conf)
 {
 	struct merge m = { .conf = conf };
+	char kept[PATH_MAX];
 	int r = private_base_follow(conf->base);
 
 	private_sort(&conf->base->files);
@@ -386,16 +311,13 @@ int give_back(const struct give_back_conf *conf)
 	close_directories(&m);
 	if (m.kept && conf->ret_is_incomplete)
 		*conf->ret_is_incomplete = true;
-	if (!r && conf->keep)
-		r = keep_unclaimed(&m);
 	if (m.nr_lines > LINES_MAX)
 		fprintf(conf->say, "messages about %u more files are left out\n", m.nr_lines - LINES_MAX);
-	if (!r && m.kept && conf->keep)
-		r = keep_here(&m);
+	if (!r && m.kept && conf->keep && !(r = private_keep(conf->layers, &m.kept, conf->keep, &conf->base->origin, kept)))
+		fprintf(conf->say, "the files that were not copied back are kept on %s in %s\n", conf->node, kept);
 	private_clear(&m.now);
 	private_clear(&m.changed);
 	private_clear(&m.dirs);
 	private_clear(&m.kept);
-	private_clear(&m.unclaimed);
 	return r;
 }

@@ -21,11 +21,9 @@ struct give_back_conf {
 	struct private_base *base; /* learns what went home, so the next time only sends what has changed since */
 	home_call call;
 	void *ctx;
-	bool (*complete_log)(const struct give_back_conf *conf, const char *path); /* log_complete() of overlay/logs.h */
 	/* The directory in which is kept what cannot go home. NULL: the job goes on, and such files and conflicts wait for its end. */
 	const char *keep;
-	bool is_return; /* its /dev/shm goes home too */
-	bool is_reunion; /* it goes on with home's files, so conflicts cannot wait */
+	bool is_reunion; /* it goes on with home's files, so conflicts cannot wait; its /dev/shm stays */
 	bool *ret_is_incomplete; /* may be NULL; set if a file did not go home */
 	const char *node; /* this one's name */
 	FILE *say;	  /* gets a line for each thing that its user should know */

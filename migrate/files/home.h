@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * How a job that moved reaches the private directories (private.h) that it came from: its origin. That is the node which it left first; or, for a
- * process that left a job that had moved, the directories of that job.
+ * How a job that moved reaches the node that has its local files: its origin.
  *
- *   home_view.c, give_back.c, logs.c, lock_mirror.c -> home_link.c ~ the wire ~ home_serve.c -> home_answer()
+ *   homefs/, give_back.c, lock_mirror.c -> home_link.c ~ the wire ~ home_serve.c -> home_answer()
  *
  * Each connection has a thread at home, with the rights of the job's user: the kernel checks them, and a disk that hangs holds up one job only.
  */
@@ -22,7 +21,6 @@ typedef int (*home_call)(void *ctx, enum msg_type type, const void *req, struct 
 
 struct home {
 	int root;
-	bool is_first_append; /* The piece that comes next was never sent before, so equal bytes at its place are another writer's. */
 	struct spool spool;
 	struct home_lock *locks;
 	struct wire_writer data;

@@ -89,23 +89,3 @@ void home_locks_release(struct home_lock **list)
 	while (*list)
 		home_locks_drop(list, (*list)->id);
 }
-
-int home_locks_create(int root, const struct msg_home_create_req *req, struct wire_writer *ret_file)
-{
-	_cleanup_close_ int dir = -1, fd = -1;
-	struct private_version v;
-	char parent[PATH_MAX];
-	int r;
-
-	if (strlen(req->path) >= PATH_MAX || !private_parent(req->path, parent))
-		return -EINVAL;
-	dir = private_open(root, parent, O_PATH | O_DIRECTORY);
-	if (dir < 0)
-		return dir;
-	fd = openat(dir, strrchr(req->path, '/') + 1, O_RDONLY | O_CREAT | O_EXCL | O_CLOEXEC,
-		    0600);
-	if (fd < 0 || fchmod(fd, req->mode & 0777))
-		return -errno;
-	r = private_stat(fd, "", req->path, &v);
-	return r ? r : wire_put_pfile(ret_file, &v.f);
-}

@@ -23,8 +23,5 @@ struct home_lock;
 int home_locks_take(struct home_lock **list, int root, const struct msg_home_lock_range_req *req);
 void home_locks_drop(struct home_lock **list, uint32_t id);
 void home_locks_release(struct home_lock **list);
-/* Makes an empty file to lock, and packs its version into RET_FILE. 0, -EEXIST or -errno. */
-int home_locks_create(int root, const struct msg_home_create_req *req,
-		      struct wire_writer *ret_file);
 
 #endif

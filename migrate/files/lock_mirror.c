@@ -45,8 +45,6 @@ struct mirrored {
 	struct held fd; /* a descriptor or a mapping that holds the lock */
 	struct held_lock lock;
 	bool is_seen; /* in the current scan */
-	bool is_new; /* seen in one scan only */
-	bool is_created; /* the file at home was made for it */
 	bool is_reported;
 	unsigned refusals;
 	uint64_t due_ns;
@@ -54,9 +52,7 @@ struct mirrored {
 };
 
 struct mirror {
-	int root, layers;
-	uint64_t homefs; /* the device of the job's data directories; 0: it has overlays */
-	struct private_base *base;
+	uint64_t homefs; /* the device of the job's data directories */
 	struct home_link *link;
 	const struct mirror_checks *checks;
 	struct tree tree; /* of the last scan */
@@ -135,7 +131,6 @@ static int note_lock(void *ctx, const struct held *fd, const struct held_lock *l
 					    .fd = *fd,
 					    .lock = *lock,
 					    .is_seen = true,
-					    .is_new = true,
 					    .pin = -1 };
 	else if (!m->is_full)
 		tell_user(
@@ -145,15 +140,6 @@ static int note_lock(void *ctx, const struct held *fd, const struct held_lock *l
 			ESCAPED_PATH(fd->link), HOME_LOCKS_MAX);
 	m->is_full |= !spare;
 	return 0;
-}
-
-static bool is_private(const struct mirror *m, const struct held *fd)
-{
-	const char *dir = private_dirs[private_dir_of(fd->link + 1)];
-	struct stat st;
-
-	return !fstatat(m->layers, dir, &st, 0) && !fstatat(m->root, dir, &st, 0) &&
-	       st.st_dev == fd->dev;
 }
 
 /* The server of a network filesystem has the lock already, and would refuse home's. */
@@ -174,13 +160,6 @@ static bool is_kept_by_this_node(const struct mirror *m, const struct held *fd)
 	return is_local;
 }
 
-static bool may_be_mirrored(const struct mirror *m, pid_t pid, int fd, const char *path)
-{
-	if (m->homefs)
-		return held_locks(&(struct held){ .pid = pid, .fd = fd }, NULL, NULL);
-	return private_dir_of(path + 1) >= 0;
-}
-
 /* The names come first, since a stat(2) of other files could wait for a server. */
 static void scan_process(struct mirror *m, pid_t pid)
 {
@@ -192,10 +171,10 @@ static void scan_process(struct mirror *m, pid_t pid)
 		struct held fd;
 
 		path[MAX(n, 0)] = 0;
-		if (path[0] == '/' && may_be_mirrored(m, pid, atoi(e->d_name), path) &&
+		if (path[0] == '/' && held_locks(&(struct held){ .pid = pid, .fd = atoi(e->d_name) }, NULL, NULL) &&
 		    held_fd(pid, atoi(e->d_name), &fd) && fd.has_advisory_lock && fd.nlink &&
 		    !strcmp(fd.link, path) &&
-		    (m->homefs ? is_kept_by_this_node(m, &fd) : is_private(m, &fd)))
+		    is_kept_by_this_node(m, &fd))
 			held_locks(&fd, note_lock, m);
 	}
 }
@@ -212,8 +191,6 @@ static void scan(struct mirror *m, pid_t job)
 	const uint64_t run_ns = tree_run_ns(&m->tree);
 	bool has_lost = false;
 
-	FOREACH_LOCK(m, l)
-		l->is_new = false;
 	if (m->tree.nr && run_ns == m->run_ns)
 		return;
 	m->run_ns = run_ns;
@@ -224,7 +201,7 @@ static void scan(struct mirror *m, pid_t job)
 		has_lost |= l->id && !l->is_seen;
 	if (has_lost)
 		scan_job(m, job);
-	if (m->homefs && m->tree.nr)
+	if (m->tree.nr)
 		m->checks->job(&(struct mirror_check){ m, m->homefs, m->link }, &m->tree);
 }
 
@@ -260,59 +237,9 @@ static bool is_still_held(const struct mirrored *l)
 	       now.ino == l->fd.ino && !strcmp(now.link, l->fd.link);
 }
 
-/* ---- only for overlays: lock files that home lacks ---- */
-
-/* The base learns of the file, so the merge fills it or removes it. */
-static int create_at_home(struct mirror *m, struct mirrored *l)
-{
-	const struct msg_home_create_req req = { .path = l->fd.link + 1, .mode = l->fd.mode };
-	_cleanup_close_ int base_lock = private_base_lock(m->layers);
-	const struct wire_pfile *known;
-	struct private_version own;
-	struct wire_reader rd;
-	struct wire_pfile home;
-	int r = base_lock < 0 ? base_lock : private_base_follow(m->base);
-
-	if (r)
-		return r;
-	known = private_find(m->base->files, req.path);
-	if (!is_still_held(l) || (known && known->is_log) ||
-	    private_look(m->layers, req.path, &own))
-		return -ENOENT;
-	r = home_link_call(m->link, MSG_home_create, &req, &rd);
-	r = r ? r : wire_get_pfile(&rd, &home);
-	if (r)
-		return r == -EEXIST ? 0 : r;
-	l->is_created = true;
-	home.mark = private_mark(&home, 0);
-	return private_base_note(m->base, &home);
-}
-
-/* The job has removed or renamed its file. Home's would stay until the job ends. */
-static void remove_at_home(struct mirror *m, const char *path)
-{
-	_cleanup_close_ int base_lock = -1;
-	struct msg_home_put_req req = { .now = { .path = path, .link = "" } };
-	const struct wire_pfile *known;
-	struct private_version own;
-	struct wire_reader rd;
-
-	if (!private_look(m->layers, path, &own) && !S_ISCHR(own.f.mode))
-		return;
-	base_lock = private_base_lock(m->layers);
-	if (base_lock < 0 || private_base_follow(m->base))
-		return;
-	known = private_find(m->base->files, path);
-	if (!known || known->size)
-		return;
-	req.base = *known;
-	if (!home_link_call(m->link, MSG_home_put, &req, &rd))
-		private_base_note(m->base, &req.now);
-}
-
 /* ---- home's locks ---- */
 
-static void report(const struct mirror *m, struct mirrored *l, int error)
+static void report(struct mirrored *l, int error)
 {
 	char text[ESCAPE_SIZE(PATH_MAX) + 256];
 
@@ -323,7 +250,7 @@ static void report(const struct mirror *m, struct mirrored *l, int error)
 		 error == -EAGAIN ? "another process holds it there" :
 		 error == -ENOSYS ? "that node runs an older version" :
 				    strerror(-error));
-	if (error == -EAGAIN || (m->homefs && error != -EHOSTUNREACH))
+	if (error != -EHOSTUNREACH)
 		tell_user("home", l->fd.pid, "%s", text);
 	else
 		log_warn("home", "process %d: %s", l->fd.pid, text);
@@ -352,15 +279,7 @@ static void take(struct mirror *m, struct mirrored *l)
 {
 	int r = ask_home(m, l);
 
-	/* A lock that is gone by the next scan is not worth a file. */
-	if (r == -ENOENT && l->is_new)
-		return;
-	if (r == -ENOENT && !m->homefs && S_ISREG(l->fd.mode) && l->fd.size <= LOCK_FILE_MAX) {
-		r = create_at_home(m, l);
-		r = r ? r : ask_home(m, l);
-	}
-	if (!r && l->pin < 0 && !held_shares_directory_lock(&l->fd) &&
-	    (!m->homefs || l->fd.dev == m->homefs))
+	if (!r && l->pin < 0 && !held_shares_directory_lock(&l->fd) && l->fd.dev == m->homefs)
 		l->pin = open(HELD_PATH(&l->fd), O_PATH | O_CLOEXEC);
 	if (r && l->pin >= 0)
 		close(TAKE_FD(l->pin));
@@ -368,15 +287,13 @@ static void take(struct mirror *m, struct mirrored *l)
 	/* Nobody at home can lock a file that is not there. */
 	l->refusals = r && r != -ENOENT && r != -ENOTDIR ? l->refusals + 1 : 0;
 	if (l->refusals >= REFUSALS_TO_REPORT && !l->is_reported && is_still_held(l))
-		report(m, l, r);
+		report(l, r);
 }
 
 static void drop(struct mirror *m, struct mirrored *l)
 {
 	struct wire_reader rd;
 
-	if (l->is_created)
-		remove_at_home(m, l->fd.link + 1);
 	home_link_call(m->link, MSG_home_unlock, &(struct msg_home_unlock_req){ l->id }, &rd);
 	cleanup_close_p(&l->pin);
 	l->id = 0;
@@ -413,26 +330,23 @@ static void take_first_locks(struct mirror *m, pid_t job, int busy, int answer)
 	close(answer);
 }
 
-int lock_mirror_serve(pid_t job, uint64_t homefs, int layers, struct private_base *base,
-		      struct home_link *link, const struct mirror_checks *checks, int answer)
+int lock_mirror_serve(pid_t job, uint64_t homefs, int layers, struct home_link *link,
+		      const struct mirror_checks *checks, int answer)
 {
-	_cleanup_close_ int pidfd = unix_pidfd_open(job), root = private_root(job);
+	_cleanup_close_ int pidfd = unix_pidfd_open(job);
 	_cleanup_close_ int busy = openat(layers, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	_cleanup_close_ int only = openat(layers, ONLY_ONE, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
 	_cleanup_close_ int timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);
 	_cleanup_free_ struct mirror *m = calloc(1, sizeof(*m));
 	uint64_t check_ns = clock_ns(CLOCK_MONOTONIC) + CHECK_NS;
 
-	if (pidfd < 0 || root < 0)
+	if (pidfd < 0)
 		return 0; /* The job has ended. */
 	if (busy < 0 || timer < 0 || !m)
 		return -errno;
 	if (flock(only, LOCK_EX | LOCK_NB) < 0 && errno == EWOULDBLOCK)
 		return 0;
-	m->root = root;
 	m->homefs = homefs;
-	m->layers = layers;
-	m->base = base;
 	m->link = link;
 	m->checks = checks;
 	if (answer >= 0)
@@ -446,7 +360,7 @@ int lock_mirror_serve(pid_t job, uint64_t homefs, int layers, struct private_bas
 		pause_ns = PAUSE_PER_SCAN * (clock_ns(CLOCK_THREAD_CPUTIME_ID) - start_ns);
 		pause_ns = MIN(MAX(pause_ns, PAUSE_MIN_NS), PAUSE_MAX_NS);
 		update_home(m, busy);
-		if (homefs && clock_ns(CLOCK_MONOTONIC) >= check_ns) {
+		if (clock_ns(CLOCK_MONOTONIC) >= check_ns) {
 			scan_mappings(m);
 			check_ns = check_job(m, job);
 		}

@@ -1,14 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Repeats at home the locks that a moved job takes in its private directories (private.h).
+ * Repeats at home the locks of a moved job that the kernel keeps to itself: those on directories
+ * and FIFOs in data directories (homefs.h), and those in /dev/shm and in system directories.
  *
- * An overlay keeps locks to itself, and the kernel offers no way to intercept them. So cfs-home
- * polls the job's descriptors, and the home node takes the same locks on its own files
- * (home_locks.h). The job has its lock before home is asked: a conflict can only be reported.
- *
- * The same holds for the locks on directories and FIFOs in data directories (homefs.h), which the
- * kernel does not pass to a FUSE filesystem, and for such a job's locks in /dev/shm and in system
- * directories.
+ * Nothing can intercept them. So cfs-home polls the job's descriptors, and the home node takes the
+ * same locks on its own files (home_locks.h). The job has its lock before home is asked.
  */
 #ifndef CFS_MIGRATE_LOCK_MIRROR_H
 #define CFS_MIGRATE_LOCK_MIRROR_H
@@ -23,7 +19,6 @@ struct mirror_check {
 	struct home_link *link;
 };
 
-/* `job` and `process` are further checks of a job that has data directories. */
 struct mirror_checks {
 	/* Such a record lock is not repeated, because the job has its own copy of the contents. */
 	bool (*guards_contents)(const char *path, uint64_t start, uint64_t len);
@@ -39,12 +34,12 @@ void mirror_warn(const struct mirror_check *check, pid_t pid, uint64_t ino, cons
 bool mirror_has_warned(const struct mirror_check *check, uint64_t ino);
 
 /*
- * Runs until JOB, the job's cfs-job, has ended. HOMEFS is the device of its data directories, or 0
- * if it has overlays. ANSWER is -1, or a pipe that gets a byte if home takes all the locks that the
- * job has now. Returns 0 or -errno, and 0 at once if the job has a mirror already.
+ * Runs until JOB, the job's cfs-job, has ended. HOMEFS is the device of its data directories.
+ * ANSWER is -1, or a pipe that gets a byte if home takes all the locks that the job has now. Returns
+ * 0 or -errno, and 0 at once if the job has a mirror already.
  */
-int lock_mirror_serve(pid_t job, uint64_t homefs, int layers, struct private_base *base,
-		      struct home_link *link, const struct mirror_checks *checks, int answer);
+int lock_mirror_serve(pid_t job, uint64_t homefs, int layers, struct home_link *link,
+		      const struct mirror_checks *checks, int answer);
 /* Waits briefly until home has released the job's locks, so that its successor can take them. */
 void lock_mirror_await_release(int layers);
 

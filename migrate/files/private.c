@@ -106,7 +106,6 @@ int private_open(int root, const char *path, int flags)
 	top = openat(root, name, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	if (top < 0)
 		return -errno;
-	/* An overlay needs one device below it; the other directories are never overlays. */
 	return private_open_beneath(top, path[len] ? path + len + 1 : ".", flags, private_dir_of(path) >= 0 ? RESOLVE_NO_XDEV : 0);
 }
 
@@ -231,9 +230,9 @@ int private_read(int fd, uint64_t size, private_piece_fn fn, void *ctx, uint64_t
 }
 
 /* Unpacking sets both times to the same moment. */
-bool private_was_read(int layers, const char *path)
+bool private_was_read(int root, const char *path)
 {
-	_cleanup_close_ int at = private_open(layers, path, O_PATH);
+	_cleanup_close_ int at = private_open(root, path, O_PATH);
 	struct stat st;
 
 	return at >= 0 && !fstat(at, &st) && S_ISREG(st.st_mode) && nsec_of(st.st_atim) > nsec_of(st.st_ctim);
@@ -391,12 +390,6 @@ static int add_of_layers(void *table, int dir, const char *name, const char *pat
 	struct private_version v;
 	int r = private_stat(dir, name, path, &v);
 
-	if (!r && S_ISDIR(v.f.mode)) {
-		_cleanup_close_ int fd = openat(dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-		char yes;
-
-		v.f.opaque = fgetxattr(fd, PRIVATE_OPAQUE, &yes, 1) == 1 && yes == 'y';
-	}
 	return r ? r == -ENOENT ? 0 : r : private_set(table, &v.f);
 }
 

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Directories that every node has for itself, and that a tree cannot do without. On the nodes it comes to, its job has them to itself: what it
- * took along or has changed lies in the job's layers (job_private.h), and below that it sees the rest as it is at home (home.h). When it ends
- * or returns, its changes are merged with home's (give_back.h).
+ * Local files that travel as copies: those in the /dev/shm of a job that is away, those that it works on while its home is gone, and those in a
+ * checkpoint. A job has its copies in its *layers*, a tmpfs. When it ends or returns, its changes there are merged with home's (give_back.h).
  *
  * A merge needs the version that both sides began with: the job's base. That is a file in its layers to which versions are appended, and
  * which travels with it. All names here are from "/", without it. Everything blocks.
@@ -18,14 +17,15 @@
 #include "wire/message.h"
 
 enum private_dir { PRIVATE_TMP, PRIVATE_SHM, PRIVATE_HOME, PRIVATE_ROOT, PRIVATE_DIRS };
-/* Every job that moved has the first two, the others only one that worked in them when it left. */
+/* Every checkpoint saves files of the first two, and of the others only if the tree works in them. */
 #define PRIVATE_ALWAYS (1u << PRIVATE_TMP | 1u << PRIVATE_SHM)
 extern const char *const private_dirs[PRIVATE_DIRS];
 
 #define PRIVATE_MAX (64u << 20) /* bytes that travel; they do it while the tree stands still */
 #define PRIVATE_BLOCK 4096
+#define PRIVATE_REMAP "link_remap." /* CRIU gives such a name to an open file that has lost its own and has another. */
+#define PRIVATE_KEEP_DIR "/var/tmp" /* for private_keep() */
 #define PRIVATE_SOURCE "cfs-private" /* of a job's mounts */
-#define PRIVATE_OPAQUE "trusted.overlay.opaque" /* "y": nothing of home's is seen in this directory of the layers */
 
 /* Both are among CRIU's images; the base is in the layers, too. */
 #define PRIVATE_ARCHIVE "private-files.img"
@@ -65,8 +65,8 @@ typedef int (*private_piece_fn)(void *ctx, uint64_t off, const void *buf, size_t
 int private_read(int fd, uint64_t size, private_piece_fn fn, void *ctx, uint64_t *ret_sum);
 /* A file's sum is its size plus these of its pieces, which begin at multiples of PRIVATE_BLOCK. So it is cheap to keep for a file that grows. */
 uint64_t private_sum(uint64_t off, const void *buf, size_t len);
-/* Has the job read the unchanged regular file PATH since it was unpacked into LAYERS? */
-bool private_was_read(int layers, const char *path);
+/* Has the regular file PATH been read since it was unpacked below ROOT, and not been changed? */
+bool private_was_read(int root, const char *path);
 /* Has FD these bytes at OFF? */
 bool private_has(int fd, uint64_t off, const void *buf, size_t len);
 /* The contents of FD and a zero byte, which the caller frees. Their length, or -errno. */
@@ -83,7 +83,6 @@ void private_set_xattrs(int fd, const struct wire_blob *packed);
 /* A table is a pointer to one of these, NULL when it is empty. */
 struct private_file {
 	struct wire_pfile f;
-	uint64_t off; /* where a base has it */
 	UT_hash_handle hh;
 	char strings[];
 };
@@ -106,8 +105,7 @@ void private_clear(struct private_file **table);
 int private_each(int root, const char *path, int (*fn)(void *ctx, int dir, const char *name, const char *path), void *ctx);
 /* Packs the entries of the directory FD from OFF on, until W has MAX bytes. Takes FD, as dir_from_fd() does. 0 or -errno. */
 int private_list(int fd, uint64_t off, size_t max, struct wire_writer *w);
-/* Adds all that is in a job's LAYERS. There a character device stands for a file of home's that the job has removed.
-   -ENAMETOOLONG: all but those whose paths are too long. */
+/* Adds all that is in a job's LAYERS. -ENAMETOOLONG: all but those whose paths are too long. */
 int private_read_layers(int layers, struct private_file **table);
 
 /* ---- the base (private_base.c) ---- */
@@ -119,22 +117,17 @@ struct private_base {
 	int fd;
 	uint64_t read; /* so much of it is in FILES */
 	struct wire_origin origin;
-	char within[WIRE_NAME_MAX + 1];
 	struct private_file *files;
 };
 
 /* Writes a new one into DIR. 0 or -errno, as the others. */
 int private_base_write(int dir, const struct wire_origin *origin, struct private_file *files);
-/* The files of a restarted checkpoint belong to NODE, this one, from now on. Their user stays the one who was saved. */
-int private_base_adopt(const char *images_path, uint32_t node);
 /* RET_BASE must be released whatever comes of it. */
 int private_base_open(int dir, struct private_base *ret_base);
 /* Reads what was appended since, by whichever process. */
 int private_base_follow(struct private_base *b);
 /* Appends F; FILES has it after private_base_follow(). */
 int private_base_note(const struct private_base *b, const struct wire_pfile *f);
-/* Writes F over the last version of its path, a regular file's, so a log does not fill the base. Those who have read that do not learn of it. */
-int private_base_amend(struct private_base *b, const struct wire_pfile *f);
 /* Who changes home or the layers together with the base has its lock, and so has a move from the packing on. A descriptor that holds it, or -errno. */
 int private_base_lock(int dir);
 void private_base_release(struct private_base *b);
@@ -144,7 +137,37 @@ void private_base_release(struct private_base *b);
 
 /* Appends FILES of ROOT, sorted, to ARCHIVE, and sets their marks; that of one that is gone or was exchanged meanwhile is 0. */
 int private_pack(int root, struct private_file *files, int archive);
-/* Makes them below ROOT, which nobody else can reach, with those bits of their modes that MODES has. */
+
+/* One name in an archive. A regular file with a `link` is another name of that earlier one, and has no contents. */
+struct private_entry {
+	struct wire_pfile f;
+	struct wire_blob xattrs;
+	struct wire_reader pieces;
+};
+
+/* Starts zeroed. Each directory comes before what is in it. */
+struct private_archive {
+	void *bytes;
+	size_t len;
+	struct private_entry *v;
+	size_t nr;
+};
+
+int private_archive_read(int fd, struct private_archive *a);
+void private_archive_release(struct private_archive *a);
+/* The sum of private_read(). */
+uint64_t private_entry_sum(const struct private_entry *e);
+/* Writes the contents into the empty file FD. */
+int private_entry_write(const struct private_entry *e, int fd);
+/*
+ * Makes E below ROOT, with those bits of its mode that MODES has. A regular file gets its name only when it is complete. A directory may exist
+ * already, and gets its attributes from private_entry_finish() when all is in it.
+ */
+int private_entry_make(int root, const struct private_entry *e, mode_t modes);
+int private_entry_finish(int root, const struct private_entry *e, mode_t modes);
+/* Makes all files of ARCHIVE. */
 int private_unpack(int root, int archive, mode_t modes);
+/* Copies FILES of ROOT, which include the directories above them, into a new directory in KEEP that then belongs to USER. */
+int private_keep(int root, struct private_file **files, const char *keep, const struct wire_origin *user, char ret_path[PATH_MAX]);
 
 #endif

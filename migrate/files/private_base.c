@@ -2,13 +2,11 @@
 /* A job's base (private.h) on disk: its origin, then versions of files, each encoded as on the wire. Of one path the last one counts. */
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
-#include "common/file.h"
 #include "migrate/files/private.h"
 
 /* One write(2) keeps it in one piece between those of other processes. A part of it would spoil all that follows, so it is taken back. */
@@ -46,45 +44,6 @@ int private_base_note(const struct private_base *b, const struct wire_pfile *f)
 	return append(b->fd, &w);
 }
 
-static struct private_file *entry_of(const struct private_base *b, const char *path)
-{
-	struct private_file *e;
-
-	HASH_FIND_STR(b->files, path, e);
-	return e;
-}
-
-int private_base_amend(struct private_base *b, const struct wire_pfile *f)
-{
-	_cleanup_close_ int fd = private_reopen(b->fd, O_WRONLY); /* Ours can only append. */
-	struct private_file *e = entry_of(b, f->path);
-	struct wire_pfile same = *f;
-	struct wire_writer w;
-	int r;
-
-	if (fd < 0 || !e)
-		return e ? fd : -ENOENT;
-	same.path = e->f.path;
-	same.link = e->f.link;
-	wire_writer_init(&w);
-	r = wire_put_pfile(&w, &same);
-	r = r ? r : file_write_all(fd, w.buf, w.len, e->off);
-	wire_writer_release(&w);
-	if (!r)
-		e->f = same;
-	return r;
-}
-
-static int take_version(struct private_base *b, const struct wire_pfile *f)
-{
-	int r = !private_top_len(f->path) ? -EBADMSG : private_set(&b->files, f);
-	struct private_file *e = r ? NULL : entry_of(b, f->path);
-
-	if (e)
-		e->off = b->read;
-	return r;
-}
-
 /* A version that is not whole is being written just now. */
 static int take(struct private_base *b, const uint8_t *buf, size_t len)
 {
@@ -93,15 +52,12 @@ static int take(struct private_base *b, const uint8_t *buf, size_t len)
 	struct wire_pfile f;
 	int r = 0;
 
-	if (!from) {
-		if (wire_get_origin(&rd, &b->origin))
-			return -EBADMSG;
-		snprintf(b->within, sizeof(b->within), "%s", b->origin.within);
-		b->origin.within = b->within;
-	}
+	if (!from && wire_get_origin(&rd, &b->origin))
+		return -EBADMSG;
+	b->origin.within = "";
 	do
 		b->read = from + (uint64_t)(rd.p - buf);
-	while (!wire_get_pfile(&rd, &f) && !(r = take_version(b, &f)));
+	while (!wire_get_pfile(&rd, &f) && !(r = private_top_len(f.path) ? private_set(&b->files, &f) : -EBADMSG));
 	return r;
 }
 
@@ -137,20 +93,4 @@ void private_base_release(struct private_base *b)
 {
 	cleanup_close_p(&b->fd);
 	private_clear(&b->files);
-}
-
-int private_base_adopt(const char *images_path, uint32_t node)
-{
-	_cleanup_close_ int images = open(images_path, O_PATH | O_DIRECTORY | O_CLOEXEC), root = private_root(getpid());
-	struct private_version here;
-	_cleanup_base_ struct private_base base = { .fd = -1 };
-	int r = private_base_open(images, &base);
-
-	/* What it had made and this node lacks has to come home, changed or not: no file has an even mark. */
-	PRIVATE_FOREACH(base.files, e)
-		if (e->f.mark && private_look(root, e->f.path, &here) == -ENOENT)
-			e->f.mark &= ~UINT64_C(1);
-	base.origin.node = node;
-	base.origin.within = "";
-	return r ? r : private_base_write(images, &base.origin, base.files);
 }

@@ -12,9 +12,9 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
-#include <sys/xattr.h>
 #include <unistd.h>
 
+#include "common/array.h"
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/nsec.h"
@@ -119,68 +119,143 @@ int private_pack(int root, struct private_file *files, int archive)
 
 /* ---- and back ---- */
 
-static int make(int root, int dir, const char *name, const struct wire_pfile *f)
+/* 1, 0 after the last piece, or -errno. */
+static int next_piece(struct wire_reader *rd, uint64_t *ret_off, struct wire_blob *ret_piece)
 {
-	_cleanup_close_ int first = -1;
-
-	if (S_ISDIR(f->mode))
-		return mkdirat(dir, name, 0700) && errno != EEXIST ? -errno : 0;
-	if (S_ISLNK(f->mode))
-		return symlinkat(f->link, dir, name) ? -errno : 0;
-	if (!*f->link)
-		return mknodat(dir, name, (f->mode & S_IFMT) | 0600, 0) ? -errno : 0;
-	first = private_open(root, f->link, O_PATH);
-	return first < 0 ? first : linkat(first, "", dir, name, AT_EMPTY_PATH) ? -errno : 0;
+	return wire_get_u64(rd, ret_off) ?: wire_get_blob(rd, ret_piece) ?: ret_piece->len > 0;
 }
 
-static int fill(struct wire_reader *rd, int fd, const struct wire_pfile *f)
+int private_archive_read(int fd, struct private_archive *a)
 {
-	struct wire_blob xattrs, piece;
-	uint64_t off;
-	int r = wire_get_blob(rd, &xattrs);
-
-	while (!r && !(r = wire_get_u64(rd, &off)) && !(r = wire_get_blob(rd, &piece)) && piece.len)
-		r = file_write_all(fd, piece.p, piece.len, off);
-	if (r || fd < 0)
-		return r;
-	private_set_xattrs(fd, &xattrs);
-	if (S_ISREG(f->mode) ? ftruncate(fd, (off_t)f->size) : f->opaque && fsetxattr(fd, PRIVATE_OPAQUE, "y", 1, 0))
-		return -errno;
-	return 0;
-}
-
-static int get_one(struct wire_reader *rd, int root, const struct wire_pfile *f, mode_t modes)
-{
-	const struct timespec times[2] = { { .tv_nsec = UTIME_NOW }, nsec_to_timespec(f->mtime) };
-	char parent[PATH_MAX];
-	bool is_below = private_parent(f->path, parent);
-	const char *name = is_below ? f->path + strlen(parent) + 1 : f->path;
-	_cleanup_close_ int above = is_below ? private_open(root, parent, O_PATH | O_DIRECTORY) : -1, fd = -1;
-	int dir = is_below ? above : root, r = dir < 0 ? dir : make(root, dir, name, f);
-
-	if (!r && (S_ISREG(f->mode) || S_ISDIR(f->mode))) {
-		fd = private_open(root, f->path, S_ISDIR(f->mode) ? O_RDONLY | O_DIRECTORY : O_WRONLY);
-		r = fd < 0 ? fd : 0;
-	}
-	r = r ? r : fill(rd, fd, f);
-	if (!r && (fchownat(dir, name, f->uid, f->gid, AT_SYMLINK_NOFOLLOW) || (!S_ISLNK(f->mode) && fchmodat(dir, name, f->mode & modes, 0)) ||
-		   utimensat(dir, name, times, AT_SYMLINK_NOFOLLOW)))
-		r = -errno;
-	return r;
-}
-
-int private_unpack(int root, int archive, mode_t modes)
-{
-	size_t len = (size_t)lseek(archive, 0, SEEK_END);
-	uint8_t *all = mmap(NULL, len, PROT_READ, MAP_PRIVATE, archive, 0);
-	struct wire_reader rd;
-	struct wire_pfile f;
+	const size_t len = (size_t)lseek(fd, 0, SEEK_END);
+	uint8_t *all = mmap(NULL, len, PROT_READ, MAP_PRIVATE, fd, 0);
 	int r = 0;
 
 	if (all == MAP_FAILED)
 		return len ? -errno : 0;
-	for (rd = (struct wire_reader){ all, all + len }; !r && rd.p < rd.end;)
-		r = wire_get_pfile(&rd, &f) || !private_top_len(f.path) ? -EBADMSG : get_one(&rd, root, &f, modes);
-	munmap(all, len);
+	*a = (struct private_archive){ all, len };
+	for (struct wire_reader rd = { all, all + len }; !r && rd.p < rd.end;) {
+		struct private_entry e;
+		struct wire_blob piece;
+		uint64_t off;
+
+		if (wire_get_pfile(&rd, &e.f) || !private_top_len(e.f.path) || wire_get_blob(&rd, &e.xattrs))
+			return -EBADMSG;
+		for (e.pieces = rd; (r = next_piece(&rd, &off, &piece)) > 0;)
+			;
+		r = r ?: ARRAY_ADD(a->v, a->nr, e);
+	}
 	return r;
+}
+
+void private_archive_release(struct private_archive *a)
+{
+	if (a->bytes)
+		munmap(a->bytes, a->len);
+	free(a->v);
+	*a = (struct private_archive){ 0 };
+}
+
+uint64_t private_entry_sum(const struct private_entry *e)
+{
+	uint64_t sum = e->f.size, off;
+	struct wire_blob piece;
+
+	for (struct wire_reader rd = e->pieces; next_piece(&rd, &off, &piece) > 0;)
+		sum += private_sum(off, piece.p, piece.len);
+	return sum;
+}
+
+int private_entry_write(const struct private_entry *e, int fd)
+{
+	struct wire_blob piece;
+	uint64_t off;
+	int r = 0;
+
+	for (struct wire_reader rd = e->pieces; !r && next_piece(&rd, &off, &piece) > 0;)
+		r = file_write_all(fd, piece.p, piece.len, off);
+	return !r && ftruncate(fd, (off_t)e->f.size) ? -errno : r;
+}
+
+/* Only root can give a file away, so a user's copy of another's file stays the user's. AT may be an O_PATH descriptor. */
+static int set_attributes(int at, const struct wire_pfile *f, mode_t modes)
+{
+	const struct timespec times[2] = { { .tv_nsec = UTIME_NOW }, nsec_to_timespec(f->mtime) };
+	struct stat st;
+
+	if (fstat(at, &st) || (st.st_mode ^ f->mode) & S_IFMT)
+		return -ESTALE;
+	if ((fchownat(at, "", f->uid, f->gid, AT_EMPTY_PATH) && errno != EPERM) || (!S_ISLNK(f->mode) && chmod(FD_PATH(at), f->mode & modes)) ||
+	    utimensat(at, "", times, AT_EMPTY_PATH))
+		return -errno;
+	return 0;
+}
+
+static int make_regular(int root, int dir, const char *name, const struct private_entry *e, mode_t modes)
+{
+	_cleanup_close_ int fd = *e->f.link ? private_open(root, e->f.link, O_PATH) : openat(dir, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
+	int r = fd >= 0 ? 0 : *e->f.link ? fd : -errno;
+
+	if (!r && !*e->f.link) {
+		private_set_xattrs(fd, &e->xattrs);
+		r = private_entry_write(e, fd) ?: set_attributes(fd, &e->f, modes);
+	}
+	return !r && linkat(AT_FDCWD, FD_PATH(fd), dir, name, AT_SYMLINK_FOLLOW) ? -errno : r;
+}
+
+int private_entry_make(int root, const struct private_entry *e, mode_t modes)
+{
+	const struct wire_pfile *f = &e->f;
+	char parent[PATH_MAX];
+	const bool is_below = private_parent(f->path, parent);
+	const char *name = is_below ? f->path + strlen(parent) + 1 : f->path;
+	_cleanup_close_ int above = is_below ? private_open(root, parent, O_PATH | O_DIRECTORY) : -1, at = -1;
+	const int dir = is_below ? above : root;
+
+	if (dir < 0 || S_ISREG(f->mode))
+		return dir < 0 ? dir : make_regular(root, dir, name, e, modes);
+	if (S_ISDIR(f->mode))
+		return mkdirat(dir, name, 0700) && errno != EEXIST ? -errno : 0;
+	if (S_ISLNK(f->mode) ? symlinkat(f->link, dir, name) : mknodat(dir, name, (f->mode & S_IFMT) | 0600, 0))
+		return -errno;
+	at = openat(dir, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	return set_attributes(at, f, modes);
+}
+
+int private_entry_finish(int root, const struct private_entry *e, mode_t modes)
+{
+	_cleanup_close_ int fd = S_ISDIR(e->f.mode) ? private_open(root, e->f.path, O_RDONLY | O_DIRECTORY) : -1;
+
+	if (fd < 0)
+		return S_ISDIR(e->f.mode) ? fd : 0;
+	private_set_xattrs(fd, &e->xattrs);
+	return set_attributes(fd, &e->f, modes);
+}
+
+int private_unpack(int root, int archive, mode_t modes)
+{
+	__attribute__((cleanup(private_archive_release))) struct private_archive a = { 0 };
+	int r = private_archive_read(archive, &a);
+
+	for (size_t i = 0; i < a.nr && !r; i++)
+		r = private_entry_make(root, &a.v[i], modes);
+	for (size_t i = a.nr; i-- && !r;)
+		r = private_entry_finish(root, &a.v[i], modes);
+	return r;
+}
+
+/* The directory is the user's only when all is in it. */
+int private_keep(int root, struct private_file **files, const char *keep, const struct wire_origin *user, char ret_path[PATH_MAX])
+{
+	_cleanup_close_ int dir = -1, archive = -1;
+	int r;
+
+	snprintf(ret_path, PATH_MAX, "%s/cfs-kept-XXXXXX", keep);
+	if (!mkdtemp(ret_path) || (dir = open(ret_path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)) < 0 ||
+	    (archive = openat(dir, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600)) < 0 ||
+	    (private_find(*files, private_dirs[PRIVATE_SHM]) && mkdirat(dir, "dev", 0755)))
+		return -errno;
+	private_sort(files);
+	r = private_pack(root, *files, archive) ?: private_unpack(dir, archive, 01777);
+	return fchown(dir, user->uid, user->gid) && !r ? -errno : r;
 }

@@ -57,12 +57,11 @@ enum job_op {
 	   pipes. -EBUSY while it moves. */
 	JOB_HANGUP,
 	JOB_TTY, /* `window`: the size of its terminal; 0 rows hang it up, or give -EBUSY before the job runs */
-	JOB_LAYERS, /* -> as descriptor its layers (job_private.h); none when it has not moved */
-	JOB_SHOW,   /* They are filled: it gets to see them, above the mount that comes as descriptor. */
+	JOB_LAYERS, /* -> as descriptor its layers (migrate/files/private.h); none when it has not moved */
 	JOB_GUARD_PAGES = 32, /* The descriptor is the receiving end of migrate/memory/guard.h. */
 	JOB_NETWORK = 40, /* Enters the network namespace that comes as descriptor. `net_flags`: JOB_NET_* (job_net.h). -EBUSY unless it is empty. */
 	JOB_LEASE = 56, /* `lease_until`: boot_time_ms() at which the job is killed, unless another one gives it longer. */
-	JOB_DIRS = 64, /* In place of JOB_SHOW: mounts home's data directories, which come as descriptor; without one the job is at home (job_dirs.h). */
+	JOB_DIRS = 64, /* Mounts home's data directories, which come as descriptor; without one the job is at home (job_dirs.h). */
 	JOB_CRIU_FILE = 72, /* The next CRIU inherits the descriptor. -> `criu_fd`: its number there. */
 	JOB_FOREGROUND = 88, /* `group`: the process group that gets the job's terminal, if there is one */
 	/* Answered when the root has exited on this node. -> `wait_status`. -EALREADY: it was answered before. */
@@ -80,7 +79,7 @@ enum job_op {
 	/* Watches the job's writes outside CFS, as long as it is paired (job_written.h). data: a directory to ignore, with a NUL; and as
 	   the second part, paths that count as written. */
 	JOB_PAIR_WATCH = 97,
-	JOB_PAIR_WRITTEN = 98, /* -> data: the paths, each with a NUL; `is_partial`. An error: they are not known. */
+	JOB_PAIR_WRITTEN = 98, /* -> data: the paths, each with a NUL. An error: they are not known. */
 	/* During a term. `pause`: lets the job run for run_us, and then freezes it for for_ms; 0 thaws it. */
 	JOB_PAIR_PAUSE = 99,
 	/* The job is a virtual machine, as JOB_HELLO says from now on. Its command inherits the descriptor as number `vm_fd`. */
@@ -91,7 +90,7 @@ enum job_op {
 	JOB_VM_STREAMS = 102,
 	JOB_PIDS = 112, /* The descriptor is a socket to the job's cfs-pids. */
 	JOB_NODE_LEASE = 113, /* The descriptor is a pidfd of cfs-lease. The job is killed when that ends. */
-	/* Before JOB_PAIR_WATCH. The descriptor is the socket of file_report.h. `keeps_no_list`: JOB_PAIR_WRITTEN is not needed. */
+	/* Before JOB_PAIR_WATCH. The descriptor is the socket of file_report.h. JOB_PAIR_WRITTEN then lists nothing. */
 	JOB_SUPERVISOR = 114,
 	/* The descriptor is a file of reports, of which the last is a question. -> its answer. -ENOTCONN: there is no supervisor. */
 	JOB_ASK_SUPERVISOR = 115,
@@ -161,7 +160,6 @@ union job_args {
 	struct { int64_t epoch_ms, term, standby; } pair;
 	struct { int64_t term, standby, lease_until /* boot_time_ms() */; } hold;
 	struct { int64_t run_us, for_ms; } pause;
-	int64_t is_partial, keeps_no_list;
 	int64_t pipe_fds[3], criu_fd, follows_links, goes_on, net_flags, lease_until, group, wait_status, vm_fd;
 };
 

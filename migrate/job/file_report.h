@@ -19,8 +19,6 @@ enum {
 	FILE_REPORT_OUTPUT = 254,
 	/* This byte answers a REPORT_OUTPUT_OPENED. */
 	FILE_REPORT_OUTPUT_COPIED = 253,
-	/* From this level on, the supervisor also saves the job's local files. */
-	FILE_REPORT_LOCAL_LEVEL = 10,
 };
 
 /* In a checkpoint: the reports about the files that its processes hold. */
@@ -47,7 +45,7 @@ enum {
 	REPORT_FAILED = 1 << 8, /* Reports are missing. `id` is an errno. */
 	/* The supervisor answers these two with one byte: 0 or an errno. */
 	REPORT_SAVE_BEGINS = 1 << 9, /* Has it asked for the checkpoint `path`? */
-	REPORT_SAVE_FILES = 1 << 10, /* The job is stopped. `id` is 1 if local files count. */
+	REPORT_SAVE_FILES = 1 << 10, /* The job is stopped. `id` is 1. */
 	REPORT_BY_MOUNT = 1 << 11, /* CFS has reported this name, in order and without merging. */
 	REPORT_OUTPUT_OPENED = 1 << 12, /* The job waits until its output file is up to date. */
 	REPORT_SRUN_STARTED = 1 << 13, /* `id` is its process group, or its pid if it has ended. */

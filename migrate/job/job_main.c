@@ -328,7 +328,6 @@ static int execute(struct jobd *j, int *fd)
 	case JOB_TTY: return streams_set_tty(j);
 	case JOB_FOREGROUND: return job_tty_set_foreground(&j->tty, (pid_t)j->in.args.group);
 	case JOB_DIRS: return j->state == JOB_EMPTY ? job_dirs_mount(j->layers, *fd) : -EBUSY;
-	case JOB_SHOW: return job_private_show(&j->private, j->layers, *fd);
 	case JOB_NETWORK: return do_network(j, *fd);
 	case JOB_LEASE:
 		j->lease_until = MAX(j->lease_until, (uint64_t)j->in.args.lease_until);
@@ -489,7 +488,7 @@ static void drain_signals(struct jobd *j)
 static void run(struct jobd *j)
 {
 	while (!is_over(j) && !lease_has_expired(j) && !(j->is_check && j->state != JOB_EMPTY && j->conn < 0)) {
-		const int timeout_ms = j->ended_at || j->supervisor >= 0 || j->private.nr_mounts || j->lease_until || (j->parent.pid && j->parent.is_dismissed) ? 1000 : -1;
+		const int timeout_ms = j->ended_at || j->supervisor >= 0 || j->lease_until || (j->parent.pid && j->parent.is_dismissed) ? 1000 : -1;
 		struct pollfd p[] = {
 			{ .fd = j->listener, .events = POLLIN },
 			{ .fd = j->sigfd, .events = POLLIN },
@@ -536,7 +535,6 @@ static void run(struct jobd *j)
 			streams_serve_write(j);
 		serve_exit(j);
 		streams_serve_read(j);
-		job_private_refresh(&j->private, now_s());
 	}
 }
 

@@ -119,11 +119,8 @@ static int watch(struct job_pair *p, const struct job_packet *rq)
 
 static int list_written(struct job_pair *p, struct job_packet *reply)
 {
-	bool is_partial;
-	const ssize_t len = job_written_list(&p->written, (char *)reply->data, JOB_STREAM_CHUNK,
-					     &is_partial);
+	const ssize_t len = job_written_list(&p->written, (char *)reply->data, JOB_STREAM_CHUNK);
 
-	reply->args.is_partial = is_partial;
 	reply->len[0] = (uint32_t)MAX(len, 0);
 	return (int)MIN(len, 0);
 }

@@ -18,7 +18,6 @@ int supervisor_attach(struct jobd *j, int *fd)
 		return -EBADF;
 	j->supervisor = TAKE_FD(*fd);
 	w->reports = &j->reports;
-	w->keeps_no_list = j->in.args.keeps_no_list;
 	return 0;
 }
 

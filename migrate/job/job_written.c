@@ -46,8 +46,7 @@ static void forget_removed(struct job_written *w)
 
 static void add(struct job_written *w, int dir, const char *name, int flags)
 {
-	_cleanup_close_ int fd = w->keeps_no_list ? -1 :
-						    openat(dir, name, O_PATH | O_CLOEXEC | flags);
+	_cleanup_close_ int fd = w->reports ? -1 : openat(dir, name, O_PATH | O_CLOEXEC | flags);
 	char path[PATH_MAX];
 	struct statx st;
 	dev_t dev;
@@ -78,15 +77,14 @@ void job_written_add(struct job_written *w, const char *paths, size_t len)
 		add(w, AT_FDCWD, p, O_NOFOLLOW);
 }
 
-ssize_t job_written_list(struct job_written *w, char *ret_paths, size_t size, bool *ret_is_partial)
+ssize_t job_written_list(struct job_written *w, char *ret_paths, size_t size)
 {
-	size_t len = 0, i;
+	size_t len = 0;
 
 	job_written_update(w);
 	forget_removed(w);
-	for (i = 0; i < w->nr_files && len + PATH_MAX <= size; i++)
+	for (size_t i = 0; i < w->nr_files && len + PATH_MAX <= size; i++)
 		len += text_file_read_link(FD_PATH(w->files[i].fd), ret_paths + len, PATH_MAX) + 1;
-	*ret_is_partial = w->error || w->keeps_no_list || i < w->nr_files;
 	return len ? (ssize_t)len : w->error;
 }
 
@@ -159,15 +157,6 @@ static void add_name(struct job_written *w, uint64_t mask, struct fanotify_event
 	}
 }
 
-/* Only a job that reports is watched on CFS, and its list must not have those files. */
-static bool is_on_fuse(const struct job_written *w, int fd)
-{
-	struct statfs st;
-
-	return w->reports && !w->keeps_no_list && !fstatfs(fd, &st) &&
-	       st.f_type == FUSE_SUPER_MAGIC;
-}
-
 static void allow(const struct job_written *w, int event)
 {
 	const struct fanotify_response answer = { event, FAN_ALLOW };
@@ -221,7 +210,7 @@ static void take_event(struct job_written *w, int group, char *event)
 		report_event(w, 0, e.mask, e.fd, NULL);
 	if (e.mask & FAN_Q_OVERFLOW && group == w->contents)
 		w->error = -EOVERFLOW;
-	else if (e.pid > 1 && e.mask & FAN_CLOSE_WRITE && !is_on_fuse(w, e.fd))
+	else if (e.pid > 1 && e.mask & FAN_CLOSE_WRITE)
 		add(w, AT_FDCWD, FD_PATH(e.fd), 0);
 	else if (e.pid > 1 && e.event_len > e.metadata_len)
 		add_name(w, e.mask, (struct fanotify_event_info_fid *)(event + e.metadata_len));

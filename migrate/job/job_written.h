@@ -23,7 +23,7 @@ struct job_written {
 	struct job_names cluster; /* only with `reports` */
 	int error; /* -errno: the list is incomplete */
 	struct wire_writer *reports; /* NULL: nobody wants any */
-	bool keeps_no_list, has_lost_reports;
+	bool has_lost_reports;
 	char ignored[PATH_MAX]; /* CRIU writes there from within the job */
 	size_t nr_files, nr_filesystems, nr_opens;
 	int opens[WRITTEN_OPENS_MAX]; /* the events of the opens that wait, oldest first */
@@ -53,7 +53,7 @@ void job_written_update(struct job_written *w);
 /* The same for all events that are waiting now, however many they are. */
 void job_written_drain(struct job_written *w);
 /* Stores as many paths as fit, each with a NUL. Their length, or the `error` if there are none. */
-ssize_t job_written_list(struct job_written *w, char *ret_paths, size_t size, bool *ret_is_partial);
+ssize_t job_written_list(struct job_written *w, char *ret_paths, size_t size);
 /* PATHS are from job_written_list() on the node that the job has left. */
 void job_written_add(struct job_written *w, const char *paths, size_t len);
 

@@ -10,7 +10,6 @@
 
 #include "common/cleanup.h"
 #include "common/mounts.h"
-#include "migrate/files/overlay/job_private.h"
 #include "migrate/job/job_pair.h"
 #include "migrate/job/job_parent.h"
 
@@ -50,7 +49,6 @@ struct jobd {
 	struct job_pair pair;
 	struct relay relay;
 	int layers; /* -1: the job has not moved */
-	struct job_private private;
 	struct job_tty tty; /* when it came from one, or was given one */
 	bool has_lost_tty_output;
 	uint8_t keep[JOB_STREAM_CHUNK];

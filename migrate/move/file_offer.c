@@ -133,14 +133,6 @@ void file_offer_send(const struct file_offer *offer)
 		     answered, s);
 }
 
-void file_offer_refuse_older(const char *path, char ret_reason[REASON_MAX])
-{
-	format_line(ret_reason, REASON_MAX,
-		    "gone-file %.600s: it must travel as a copy, which the target's version of CFS "
-		    "cannot take: upgrade that node",
-		    path);
-}
-
 /* ---- in a checkpoint ---- */
 
 static const char *saved_name(uint32_t nr, char ret_name[NAME_SIZE])

@@ -33,8 +33,6 @@ struct file_offer {
 
 /* DONE is called once, perhaps before this returns. */
 void file_offer_send(const struct file_offer *offer);
-/* The reason why a node that takes no offers cannot have the file PATH. */
-void file_offer_refuse_older(const char *path, char ret_reason[REASON_MAX]);
 
 /* ---- [worker] in a checkpoint ---- */
 

@@ -3,8 +3,8 @@
  * Starting what was saved (source_save.c): the target is told what the source of a move would tell it, out of the directory. So what must
  * hold for a process that arrives holds for one that comes back: the same files, its limits, a place of its own.
  *
- * Life: checked and read in a worker -> does the original live? -> processor -> begin -> files -> images -> files that were being written are put back -> restore ->
- * decide -> answered. One question at a time.
+ * Life: checked and read in a worker -> does the original live? -> processor -> begin -> files -> the job's files are put back -> directories ->
+ * images -> restore -> watch of its local files -> decide -> answered. One question at a time.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -24,6 +24,7 @@
 #include "common/escape.h"
 #include "common/file.h"
 #include "common/log.h"
+#include "common/nsec.h"
 #include "common/proc.h"
 #include "common/text_file.h"
 #include "migrate/guest/guest.h"
@@ -31,12 +32,11 @@
 #include "migrate/move/author.h"
 #include "migrate/move/cpu_check.h"
 #include "migrate/dump/former_groups.h"
-#include "migrate/move/load_files.h"
+#include "migrate/move/load_local.h"
 #include "migrate/move/substitutes.h"
 #include "migrate/plan/files.h"
 #include "migrate/dump/images.h"
 #include "common/process/long_work.h"
-#include "migrate/files/stale_copies.h"
 #include "migrate/guest/context.h"
 #include "migrate/guest/quorum.h"
 #include "migrate/move/file_offer.h"
@@ -75,12 +75,12 @@ struct load {
 	struct load_vm vm_files;
 	struct messages points; /* SAVED_POINTS */
 	struct load_files written;
+	struct load_local local;
 	struct rights reader; /* who has asked for the restart */
 	struct present_groups groups;
 	unsigned nr_overwritten; /* files of a process */
 	char overwritten[400]; /* the last one */
 	char newer[400]; /* where the later files of `dir` are, as a sentence */
-	bool is_offer_required; /* of the file at hand */
 	char *cpu_history; /* NULL: an older version saved it */
 	struct wire_reader at; /* in files */
 	/* the question that is under way */
@@ -91,7 +91,9 @@ struct load {
 		struct msg_vm_check_req vm;
 		struct msg_move_begin_req begin;
 		struct msg_move_file_req file;
+		struct msg_move_dirs_req dirs;
 		struct msg_move_chunk_req chunk;
+		struct msg_watch_writers_req writers;
 		struct msg_move_restore_req restore;
 		struct msg_move_decide_req decide;
 	} msg;
@@ -106,6 +108,7 @@ struct load {
 static void load_free(struct load *l)
 {
 	LL_DELETE(l->svc->loads, l);
+	load_local_release(&l->local);
 	saved_release(&l->saved);
 	saved_dir_release(&l->dir);
 	images_release(&l->images);
@@ -310,6 +313,35 @@ static int reset_file(struct load *l, const struct msg_move_file_req *saved, int
 	return 0;
 }
 
+static void refuse_file(struct load *l, int error, const char *path)
+{
+	const char *remedy = l->req->caller ? "put the old contents back, or add --with-changes" :
+					      "move the file away, or add --force to replace it and keep a copy";
+
+	if (error == LOAD_FILES_CHANGED && l->local.path)
+		refuse(l, error, "%.600s: this file has changed since the checkpoint, and another program may have changed it: %s", path, remedy);
+	else if (error == LOAD_FILES_CHANGED)
+		refuse(l, error, "%.600s: another program has changed this file since the checkpoint, and the job cannot go on with that: %s", path, remedy);
+	else if (error == LOAD_LOCAL_TAKEN && l->local.path)
+		refuse(l, error, "%.600s: another user, or another kind of file, has that name on this node: move it away, or restart on another node", path);
+	else if (error == -EACCES && l->local.path)
+		refuse(l, error, "%.600s: the job needs this local file, and you may not make or use it on this node: ask root, or restart on another node", path);
+	else
+		refuse(l, error, "%.800s: %s", path, explain(error));
+}
+
+static int take_local_result(struct load *l, int error)
+{
+	if (l->local.replaced) {
+		l->nr_overwritten++;
+		format_line(l->overwritten, sizeof(l->overwritten), "/%s", TAKE_PTR(l->local.replaced));
+	}
+	if (error && l->local.path)
+		refuse_file(l, error, PATH_JOIN("", l->local.path));
+	l->local.path = NULL;
+	return error;
+}
+
 static int reset_files(struct load *l, const struct messages *copies, int root, bool is_trial)
 {
 	struct wire_reader rd = { (uint8_t *)copies->buf, (uint8_t *)copies->buf + copies->len };
@@ -318,12 +350,8 @@ static int reset_files(struct load *l, const struct messages *copies, int root, 
 
 	while ((r = next_file(l, &rd, &f)) > 0) {
 		r = !l->vm.buf ? reset_file(l, &f, root, is_trial) : is_trial ? 0 : add_vm_file(l, &f, root);
-		if (r == LOAD_FILES_CHANGED)
-			refuse(l, r, "%.600s: another program has changed this file since the checkpoint, and the job cannot go on with that: %s",
-			       f.path, l->req->caller ? "put the old contents back, or add --with-changes" :
-							"move the file away, or add --force to replace it and keep a copy");
 		if (r) {
-			refuse(l, r, "%.800s: %s", f.path, explain(r));
+			refuse_file(l, r, f.path);
 			return r;
 		}
 	}
@@ -394,8 +422,10 @@ static int put_back_files(struct load *l)
 	struct messages copies = { 0 };
 	int r = l->backing.buf ? check_backing_files(l, root) : 0;
 
-	prepare_keepers(l);
 	r = r ?: saved_read(&l->saved, "copies", &copies.buf, &copies.len) ?: reset_files(l, &copies, root, true);
+	if (!r && !l->vm.buf)
+		r = take_local_result(l, load_local_judge(&l->local) ?: load_local_put_back(&l->local, &l->restore_request.uses)) ?:
+		    load_local_pack(&l->local, l->target != l->local.node);
 	if (!r && l->written.author)
 		r = author_give(type, gettid(), l->written.author);
 	if (!r && l->dir.nr)
@@ -421,22 +451,6 @@ static int take_optional(void *ctx, const char *name)
 	return strcmp(name, SAVED_OFFERS) ? 0 : saved_read(&l->saved, name, &l->offers.buf, &l->offers.len);
 }
 
-static int find_warnings(struct load *l)
-{
-	_cleanup_close_ int images = open(l->images_path, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	_cleanup_base_ struct private_base base = { .fd = -1 };
-	_cleanup_free_ char *copies = NULL;
-	int r = private_base_open(images, &base);
-	size_t len;
-
-	/* An older version has left only the base, which lacks what a job has made in its overlay. */
-	if (file_load(l->images_path, SAVED_COPIES, sizeof(l->warning), &copies, &len))
-		stale_copies_describe(base.files, l->warning, sizeof(l->warning));
-	else
-		format_line(l->warning, sizeof(l->warning), "%.*s", (int)len, copies);
-	return r;
-}
-
 static int read_all(struct load *l, struct saved *s)
 {
 	int r = images_create(l->images_path);
@@ -458,7 +472,8 @@ static int read_all(struct load *l, struct saved *s)
 		return r;
 	former_groups_drop(&l->groups, &l->dir.head.rights.gid, &l->dir.head.rights.groups);
 	r = file_load(l->images_path, IMAGES_VM, IMAGES_VM_MAX, &l->vm.buf, &l->vm.len);
-	return r == -ENOENT ? private_base_adopt(l->images_path, l->svc->conf.node_id) ?: find_warnings(l) : r;
+	prepare_keepers(l);
+	return r == -ENOENT ? load_local_open(&l->local) : r;
 }
 
 static int take_substitutes(struct load *l, const struct rights *user)
@@ -494,6 +509,7 @@ static void read_directory(uv_work_t *w)
 	uint8_t key[32];
 	char tls[4096];
 	uint32_t node, user;
+	uint64_t saved_s = 0;
 	int r;
 
 	l->reader = reader;
@@ -501,8 +517,9 @@ static void read_directory(uv_work_t *w)
 	r = saved_open(l->req->dir, &reader, tls, &l->saved, &head, &node, key);
 	if (!r)
 		check_signer(l, node, key);
-	if (!r && sscanf(head, "pid %u saved %*d user %u", &l->cpid, &user) != 2)
+	if (!r && sscanf(head, "pid %u saved %" SCNu64 " user %u", &l->cpid, &saved_s, &user) != 3)
 		r = -EBADMSG;
+	l->local.saved_ns = saved_s * NSEC_PER_SEC;
 	/* What a user has saved is his alone (source_save.c); root may have saved anybody. */
 	if (!r && by->uid && by->uid != user)
 		refuse(l, -EPERM, "%.800s: another user has saved this checkpoint: restart it as that user or as root",
@@ -554,7 +571,7 @@ static void answered(void *ctx, int status, const void *rep);
 static void ask(struct load *l, enum msg_type type)
 {
 	l->type = type;
-	service_call(l->svc, type == MSG_where ? l->svc->conf.node_id : l->target, type, &l->msg, TIMEOUT_MS, answered, l);
+	service_call(l->svc, type == MSG_where || type == MSG_watch_writers ? l->svc->conf.node_id : l->target, type, &l->msg, TIMEOUT_MS, answered, l);
 }
 
 static void decide(struct load *l, bool commit)
@@ -596,10 +613,34 @@ static void ask_restore(struct load *l)
 	ask(l, MSG_move_restore);
 }
 
+static void ask_image(struct load *l)
+{
+	size_t len;
+	int r;
+
+	l->msg.chunk = (struct msg_move_chunk_req){ .move = l->move };
+	r = images_next(&l->images, l->piece, &l->msg.chunk.file, &l->msg.chunk.off, &len);
+	if (r > 0) {
+		l->msg.chunk.data = (struct wire_blob){ l->piece, (uint32_t)len };
+		ask(l, MSG_move_chunk);
+	} else if (r) {
+		refuse(l, r, "%.800s: %s", l->req->dir, strerror(-r));
+		decide(l, false);
+	} else {
+		ask_restore(l);
+	}
+}
+
+static void ask_watch(struct load *l)
+{
+	l->msg.writers = (struct msg_watch_writers_req){ l->written.author, 0, wire_blob_of(&l->local.written) };
+	ask(l, MSG_watch_writers);
+}
+
 static void put_back_all(uv_work_t *w)
 {
 	struct load *l = w->data;
-	int r = put_back_files(l);
+	int r = put_back_files(l) ?: images_complete(&l->images, l->images_path);
 
 	if (r)
 		refuse(l, r, "%.800s: %s", l->req->dir, explain(r));
@@ -610,10 +651,13 @@ static void were_put_back(uv_work_t *w, int status)
 	struct load *l = w->data;
 
 	(void)status;
+	l->msg.dirs = (struct msg_move_dirs_req){ l->move, l->local.base.origin, { l->local.dirs.text, (uint32_t)l->local.dirs.len } };
 	if (l->error)
 		decide(l, false);
+	else if (l->vm.buf)
+		ask_image(l);
 	else
-		ask_restore(l);
+		ask(l, MSG_move_dirs);
 }
 
 /* [worker] */
@@ -633,18 +677,19 @@ static void vm_files_replaced(uv_work_t *w, int status)
 }
 
 /* [worker] */
-static void finish_vm_files(uv_work_t *w)
+static void finish_files(uv_work_t *w)
 {
 	struct load *l = w->data;
 	char cause[REASON_MAX];
 
-	if (!load_vm_finish(&l->vm_files, l->error))
+	load_local_finish(&l->local, l->error ? NULL : l->job);
+	if (!l->vm_files.nr || !load_vm_finish(&l->vm_files, l->error))
 		return;
 	memcpy(cause, l->reason, sizeof(cause));
 	format_line(l->reason, sizeof(l->reason), "%.400s; %s", cause, l->vm_files.problem);
 }
 
-static void vm_files_finished(uv_work_t *w, int status)
+static void files_finished(uv_work_t *w, int status)
 {
 	(void)status;
 	finish(w->data);
@@ -663,16 +708,7 @@ static int open_offered(void *ctx, uint32_t nr)
 static void offered(void *ctx, int status, const char *refusal)
 {
 	struct load *l = ctx;
-	char older[REASON_MAX];
 
-	if (status == -ENOSYS && !l->is_offer_required) {
-		ask(l, MSG_move_file);
-		return;
-	}
-	if (status == -ENOSYS) {
-		file_offer_refuse_older(l->msg.file.path, older);
-		refusal = older;
-	}
 	if (status || refusal)
 		refuse(l, refusal ? -EOPNOTSUPP : status, "%s: %.900s", service_node_name(l->svc, l->target), refusal ? refusal : wire_error_text(status));
 	if (l->error)
@@ -692,25 +728,15 @@ static void ask_for_file(struct load *l)
 	}
 	offer.req.move = l->move;
 	former_groups_drop(&l->groups, &offer.req.user.gid, &offer.req.groups);
-	l->is_offer_required = offer.req.how & OFFER_EXTERNAL;
 	file_offer_send(&offer);
 }
 
 static void ask_next(struct load *l)
 {
-	size_t len;
 	int r = next_file(l, &l->at, &l->msg.file);
 
 	if (r > 0) {
 		ask_for_file(l);
-		return;
-	}
-	l->msg.chunk = (struct msg_move_chunk_req){ .move = l->move };
-	if (!r)
-		r = images_next(&l->images, l->piece, &l->msg.chunk.file, &l->msg.chunk.off, &len);
-	if (r > 0) {
-		l->msg.chunk.data = (struct wire_blob){ l->piece, (uint32_t)len };
-		ask(l, MSG_move_chunk);
 		return;
 	}
 	if (!r)
@@ -768,7 +794,7 @@ static void take_cpu(struct load *l, int status, const struct msg_cpu_features_r
 	ask_begin(l);
 }
 
-/* Three of them say why not in the same way. */
+/* Four of them say why not in the same way. */
 static void take_answer(struct load *l, int status, const void *rep)
 {
 	const char *node = service_node_name(l->svc, l->target);
@@ -779,6 +805,8 @@ static void take_answer(struct load *l, int status, const void *rep)
 
 	if (status)
 		refuse(l, status, "%s: %s", node, wire_error_text(status));
+	else if (l->type == MSG_move_dirs && *((const struct msg_move_dirs_rep *)rep)->reason)
+		refuse(l, -EOPNOTSUPP, "%s: %.900s", node, ((const struct msg_move_dirs_rep *)rep)->reason);
 	else if (error)
 		refuse(l, -EOPNOTSUPP, "%s: %.900s", node, l->type == MSG_move_begin ? b->reason : l->type == MSG_move_file ? f->reason : v->reason);
 }
@@ -812,10 +840,7 @@ static void answered(void *ctx, int status, const void *rep)
 		if (l->decided && status)
 			refuse(l, status, "the restored process ended before it could run: %s", wire_error_text(status));
 		l->decided = !l->error;
-		if (l->vm_files.nr)
-			uv_queue_work(l->svc->loop, &l->work, finish_vm_files, vm_files_finished);
-		else
-			finish(l);
+		uv_queue_work(l->svc->loop, &l->work, finish_files, files_finished);
 		return;
 	}
 	take_answer(l, status, rep);
@@ -824,8 +849,12 @@ static void answered(void *ctx, int status, const void *rep)
 		decide(l, false);
 	else if (l->type == MSG_move_restore && l->vm_files.nr)
 		uv_queue_work(l->svc->loop, &l->work, replace_vm_files, vm_files_replaced);
-	else if (l->type == MSG_move_restore)
+	else if (l->type == MSG_move_restore && l->written.author && l->local.archive.nr)
+		ask_watch(l);
+	else if (l->type == MSG_move_restore || l->type == MSG_watch_writers)
 		decide(l, true);
+	else if (l->type == MSG_move_dirs || l->type == MSG_move_chunk)
+		ask_image(l);
 	else
 		ask_next(l);
 }
@@ -840,8 +869,6 @@ static void was_read(uv_work_t *w, int status)
 	l->piece = malloc(IMAGES_PIECE);
 	if (!r)
 		r = !l->piece ? -ENOMEM : images_open(&l->images, l->images_path);
-	if (!r)
-		r = images_complete(&l->images, l->images_path);
 	if (!r)
 		r = cpu_history_load(l->images.dir, &l->cpu_history);
 	if (r) {
@@ -873,6 +900,7 @@ static void on_load(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 	l->move = service_random();
 	l->images.fd = l->images.dir = -1;
 	l->saved = SAVED_NONE;
+	l->local = (struct load_local){ &l->written, &l->reader, svc->conf.node_id, .is_supervised = req->caller, .base.fd = -1, .root = -1 };
 	l->work.data = l;
 	snprintf(l->job, sizeof(l->job), LOAD_JOB_FORMAT, svc->conf.node_id, l->move);
 	snprintf(l->images_path, sizeof(l->images_path), "%s/load-%016" PRIx64, svc->images_dir, l->move);

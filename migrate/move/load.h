@@ -15,8 +15,6 @@
 
 /* In the checkpoint of a virtual machine: a move_file for each backing file of its disk. */
 #define SAVED_BACKING "backing"
-/* Optional, for the restart's warning: from stale_copies_describe(). */
-#define SAVED_COPIES "stale-copies.img"
 
 struct service;
 

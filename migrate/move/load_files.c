@@ -15,13 +15,6 @@
 
 enum { NAME_LEN = 32, PIECE = 256 << 10 };
 
-/* A file and what the checkpoint knows of it. */
-struct facts {
-	struct reset_point then;
-	uint64_t flags;
-	struct stat now;
-};
-
 static const char *copy_name(const struct load_file *f, char ret_name[NAME_LEN])
 {
 	snprintf(ret_name, NAME_LEN, SAVED_FILE_FORMAT, f->nr);
@@ -63,92 +56,63 @@ static int has_only_grown(const struct load_files *all, const struct load_file *
 	return len ? -errno : 1;
 }
 
-/*
- * Would a process that had not been interrupted have met these changes? Its locks would have kept
- * them out, and it would have kept its inode. One that cannot see them would write into the void.
- */
-static bool could_meet(const struct load_files *all, const struct load_file *f,
-		       const struct facts *is, bool has_grown)
-{
-	if (is->now.st_ino != f->ino || filelocks_were_held(all->images_path, f->ino))
-		return false;
-	if (!(is->flags & (POINT_READS | POINT_SEEKS)) || (has_grown && !(is->flags & POINT_READS)))
-		return true;
-	return !filelocks_were_held(all->images_path, 0) &&
-	       (has_grown ||
-		(is->flags & POINT_READS && (uint64_t)is->now.st_size >= is->then.size));
-}
-
-static int judge_foreign(struct load_files *all, const struct load_file *f, const struct facts *is,
-			 enum reset_history history, struct load_step *step)
-{
-	const int has_grown = has_only_grown(all, f);
-	const bool is_reset = !has_grown && (f->hint & RESET_BY_SCRIPT || !is->now.st_size);
-
-	if (has_grown < 0)
-		return has_grown;
-	if (history != HISTORY_MIXED && !(is_reset && is->flags & POINT_SEEKS) &&
-	    !(is_reset && f->hint & RESET_BY_SCRIPT) && could_meet(all, f, is, has_grown)) {
-		if (history == HISTORY_OTHERS_THEN_JOB)
-			*step = (struct load_step){ STEP_CUT, &all->own, step->base };
-		return 0;
-	}
-	if (!is_reset && f->hint & RESET_ACCEPTS_CHANGES)
-		return 0;
-	*step = (struct load_step){ STEP_PUT_BACK, &all->foreign, is->then };
-	return is_reset || all->is_forced ? 0 : LOAD_FILES_CHANGED;
-}
-
 int load_files_judge(struct load_files *all, const struct load_file *f, struct load_step *ret_step)
 {
 	const bool has_point = f->nr < all->points.len / POINT_LEN;
 	const uint8_t *point = has_point ?
 				       (const uint8_t *)all->points.p + (size_t)f->nr * POINT_LEN :
 				       (const uint8_t[POINT_LEN]){ 0 };
-	struct facts is = { { all->author, f->ino, get_le64(point), get_le64(point + 8) },
-			    has_point ? get_le64(point + 16) : POINT_READS };
-	enum reset_history history;
+	const struct reset_point then = { all->author, f->ino, get_le64(point),
+					  get_le64(point + 8) };
+	struct reset_case c = { .use = has_point ? (unsigned)get_le64(point + 16) : POINT_READS,
+				.hint = f->hint,
+				.is_forced = all->is_forced,
+				.saved_size = then.size };
+	struct reset_point base;
 	char name[NAME_LEN];
+	struct stat st;
 
-	*ret_step = (struct load_step){ f->hint == RESET_LEAVE ? STEP_NONE : STEP_PUT_BACK,
-					.base = is.then };
+	*ret_step = (struct load_step){ f->hint == RESET_LEAVE ? RESET_NOTHING : RESET_UNDO,
+					.base = then };
 	if (f->fd < 0 || !(f->hint & RESET_BY_RULE))
 		return 0;
-	if (fstat(f->fd, &is.now))
+	if (fstat(f->fd, &st))
 		return -errno;
-	history = reset_examine(f->fd, &is.then, &ret_step->base);
-	ret_step->keeper = &all->own;
-	if (history == HISTORY_JOB_APPENDED)
-		ret_step->what = STEP_CUT;
-	if (history == HISTORY_JOB_APPENDED || history == HISTORY_JOB_REWROTE)
-		return 0;
-	if (history == HISTORY_UNCHANGED || saved_matches(all->saved, copy_name(f, name), f->fd)) {
-		ret_step->what = STEP_NONE;
-		return 0;
+	ret_step->what = RESET_NOTHING;
+	c.history = reset_examine(f->fd, &then, &base);
+	if (c.history != HISTORY_JOB_APPENDED && c.history != HISTORY_JOB_REWROTE) {
+		int has_grown;
+
+		if (c.history == HISTORY_UNCHANGED ||
+		    saved_matches(all->saved, copy_name(f, name), f->fd))
+			return 0;
+		has_grown = has_only_grown(all, f);
+		if (has_grown < 0)
+			return has_grown;
+		c.has_grown = has_grown;
+		c.size = (uint64_t)st.st_size;
+		c.is_same_inode = st.st_ino == f->ino;
+		c.is_locked = filelocks_were_held(all->images_path, f->ino);
+		c.has_locks = filelocks_were_held(all->images_path, 0);
 	}
-	ret_step->keeper = &all->foreign;
-	if (f->hint & RESET_WITH_DIRECTORY ||
-	    (history == HISTORY_UNKNOWN && !(f->hint & RESET_JOB_RESTED))) {
-		ret_step->base = is.then;
-		return 0;
-	}
-	ret_step->what = STEP_NONE;
-	return judge_foreign(all, f, &is, f->hint & RESET_JOB_RESTED ? HISTORY_OTHERS : history,
-			     ret_step);
+	ret_step->what = reset_decide(&c);
+	ret_step->keeper = ret_step->what == RESET_REPLACE ? &all->foreign : &all->own;
+	ret_step->base = ret_step->what == RESET_CUT ? base : then;
+	return ret_step->what == RESET_STOP ? LOAD_FILES_CHANGED : 0;
 }
 
 /* The saved mtime tells the next restart that the file is as it was saved. */
 int load_files_reset(const struct load_files *all, const struct load_file *f,
 		     const struct load_step *step)
 {
-	_cleanup_close_ int spool = step->what == STEP_PUT_BACK ? extract(all, f) : -1;
-	int r = step->what == STEP_PUT_BACK && spool < 0 ? spool : 0;
+	const bool is_whole = step->what == RESET_UNDO || step->what == RESET_REPLACE;
+	_cleanup_close_ int spool = is_whole ? extract(all, f) : -1;
+	int r = is_whole && spool < 0 ? spool : 0;
 
-	if (r || step->what == STEP_NONE)
+	if (r || step->what == RESET_NOTHING)
 		return r;
 	if (step->keeper)
-		r = reset_keep(step->keeper, f->path, f->fd,
-			       step->what == STEP_CUT ? step->base.size : 0);
+		r = reset_keep(step->keeper, f->path, f->fd, is_whole ? 0 : step->base.size);
 	if (!r && spool >= 0)
 		r = replace_contents(f->fd, spool);
 	return r || !step->base.mtime ? r : reset_cut(f->fd, &step->base);

@@ -13,13 +13,9 @@
 
 /* In a checkpoint: the contents of the saved file with this number. */
 #define SAVED_FILE_FORMAT "files.%u"
-/* In a checkpoint: the size, the mtime and these flags of each saved file, as le64. */
+/* In a checkpoint: the size, the mtime and the POINT_* flags of each saved file, as le64. */
 #define SAVED_POINTS "points"
-enum {
-	POINT_READS = 1, /* The process can see what others write there. */
-	POINT_SEEKS = 2, /* It writes without O_APPEND. */
-	POINT_LEN = 24,
-};
+enum { POINT_LEN = 24 };
 
 struct load_file {
 	const char *path;
@@ -40,7 +36,7 @@ struct load_files {
 };
 
 struct load_step {
-	enum { STEP_NONE, STEP_CUT, STEP_PUT_BACK } what;
+	enum reset_action what;
 	struct reset_keeper *keeper; /* NULL: no copy */
 	struct reset_point base;
 };

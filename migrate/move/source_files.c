@@ -68,7 +68,6 @@ struct source_files {
 	size_t nr_caches;
 	bool compares_private; /* the copy gets its own node's local files */
 	bool needs_names; /* The link that CRIU makes for a file without its name does not outlast the dump. */
-	bool knows_linked; /* the target accepts file_linked_hash() */
 	bool stopped; /* the process stands still */
 	/* the process that is being looked at */
 	const struct rights *now;
@@ -344,7 +343,7 @@ static int take(void *ctx, const struct held *h)
 			refuse(f, h, "kernel-file", "only root can move a process that has this kernel file open: try again when it is closed");
 		break;
 	case FILE_PRIVATE:
-		what = h->kind == HELD_MAP && h->nlink > 1 && f->knows_linked ? file_linked_hash(h) : file_private_hash(h);
+		what = h->kind == HELD_MAP && h->nlink > 1 ? file_linked_hash(h) : file_private_hash(h);
 		break;
 	case FILE_FOREIGN: what = file_foreign_hash(h); break;
 	case FILE_COMPARED: r = compared(f, h, &what); break;
@@ -552,29 +551,22 @@ static int ask(struct source *s, struct rpc_conn *conn, size_t nr)
 {
 	struct msg_move_file_req req = source_files_request(s, nr);
 	const struct file *v = &s->files->v[nr];
-	char refusal[REASON_MAX];
 
-	if (v->may_be_copied && transfer_is_at_target(s, TRANSFER_file_copy)) {
+	if (v->may_be_copied) {
 		file_offer_send(&(struct file_offer){
 			.svc = s->svc, .node = s->p.target, .req = offer_of(s, nr), .open = s->p.dry ? NULL : open_offered,
 			.wanted = warn_of_other_version, .error = &s->error, .done = got_answer, .ctx = s,
 		});
 		return 0;
 	}
-	if (v->key[0]) {
-		file_offer_refuse_older(v->name, refusal);
-		got_answer(s, 0, refusal);
-		return 0;
-	}
 	return rpc_call(conn, MSG_move_file, &req, ANSWER_TIMEOUT_MS, answered, s);
 }
 
-/* An older target notices a missing mount only when it restores the tree. */
 static void mount_answered(void *ctx, int status, const void *msg)
 {
 	const struct msg_move_mounted_rep *rep = msg;
 
-	got_answer(ctx, status == -ENOSYS ? 0 : status, !status && *rep->reason ? rep->reason : NULL);
+	got_answer(ctx, status, !status && *rep->reason ? rep->reason : NULL);
 }
 
 static int ask_for_mounts(struct source *s, struct rpc_conn *conn)
@@ -642,7 +634,7 @@ static void look_first(uv_work_t *work)
 
 	if (s->is_vm)
 		return; /* the target runs its own QEMU */
-	if (s->p.kind == SOURCE_CHECKPOINT || transfer_is_at_target(s, TRANSFER_file_copy))
+	if (s->p.kind != SOURCE_EPOCH)
 		nscd_each_path(note_cache, f);
 	r = look(s);
 	if (r)
@@ -676,7 +668,6 @@ void source_files_compare(struct source *s, void (*done)(struct source *s))
 	f->digests = s->svc->digests;
 	f->needs_names = s->p.kind == SOURCE_CHECKPOINT && !s->is_vm;
 	f->compares_private = s->p.kind == SOURCE_EPOCH;
-	f->knows_linked = transfer_is_understood(s, TRANSFER_device); /* they came in one version */
 	f->done = done;
 	f->work.data = s;
 	wire_writer_init(&f->uses);

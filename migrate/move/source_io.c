@@ -121,7 +121,6 @@ static void checked(struct source *s)
 	}
 }
 
-/* An older node knows no transfers. */
 static void transfers_told(void *ctx, int status, const void *msg)
 {
 	const struct msg_move_transfers_rep *rep = msg;
@@ -132,7 +131,12 @@ static void transfers_told(void *ctx, int status, const void *msg)
 		return;
 	}
 	s->transfers.at_target = status ? 0 : rep->bits;
-	source_stage_run(s, SOURCE_STAGE_CHECK, checked);
+	if (transfer_is_at_target(s, TRANSFER_LAST_NEEDED)) {
+		source_stage_run(s, SOURCE_STAGE_CHECK, checked);
+	} else {
+		source_take_answer(s, 0, "its version of CFS is too old for a move: upgrade it, or choose another node");
+		source_feed(s, SOURCE_REFUSED);
+	}
 	source_unpend(s);
 }
 

@@ -57,7 +57,7 @@ void source_devs(const struct source *s, bool as_copies, struct plan_devs *ret_d
 		return;
 	}
 	plan_devs_of_tree(&s->tree, s->svc->conf.cfs_type, as_copies, ret_devs);
-	if (as_copies && s->saves_local)
+	if (as_copies && s->is_supervised)
 		plan_devs_add_saved(&s->tree, ret_devs);
 }
 

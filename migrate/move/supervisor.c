@@ -13,15 +13,12 @@
 
 void supervisor_watch(const struct guest *g)
 {
-	const union job_args args = {
-		.keeps_no_list = g->job.moves || g->svc->config->level >= FILE_REPORT_LOCAL_LEVEL
-	};
 	_cleanup_close_ int sock = guest_caller_socket(g, FILE_REPORT_FD);
 
-	if (sock >= 0)
-		guest_ask(g, JOB_SUPERVISOR, &args, sock, NULL, NULL);
-	if (sock >= 0 || (g->caller.pid && !g->job.moves))
-		written_watch(g);
+	if (sock < 0)
+		return;
+	guest_ask(g, JOB_SUPERVISOR, NULL, sock, NULL, NULL);
+	written_watch(g);
 }
 
 /* Releases REPORTS. */
@@ -82,14 +79,14 @@ void supervisor_save_files(struct source *s)
 	if (!s->is_supervised || s->error)
 		return;
 	r = file_replace(s->images_path, FILE_REPORT_HELD, held.p, held.len, 0600);
-	if (!r && s->saves_local)
+	if (!r)
 		r = file_replace(s->images_path, FILE_REPORT_LOCAL, "", 0, 0600);
 	if (r) {
 		source_fail(s, r, "cannot list its open files: %s", strerror(-r));
 		return;
 	}
 	wire_put_bytes(&reports, held.p, held.len);
-	file_report_put(&reports, (struct file_report){ REPORT_SAVE_FILES, s->saves_local, "" });
+	file_report_put(&reports, (struct file_report){ REPORT_SAVE_FILES, 1, "" });
 	source_stage_hold(s);
 	ask(s, &reports, files_saved);
 }

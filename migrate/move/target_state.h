@@ -27,7 +27,6 @@ struct target {
 	struct guest *guest; /* NULL: gone */
 	char id[JOB_ID_MAX];
 	char images_path[256];
-	bool returns; /* to where its private files belong */
 	struct job_packet *pipes; /* the request, then the answer: numbers of the job's ends */
 	char reason[REASON_MAX];
 	char warning[REASON_MAX]; /* goes to the source with the vote, for its user */

@@ -48,11 +48,6 @@ bool transfer_is_at_target(const struct source *s, enum transfer_id id)
 	return s->transfers.at_target >> id & 1;
 }
 
-bool transfer_is_understood(const struct source *s, enum transfer_id id)
-{
-	return s->p.kind != SOURCE_MOVE || transfer_is_at_target(s, id);
-}
-
 /* ---- what users are shown ---- */
 
 void transfers_depends(struct service *svc, const struct source_params *p, const struct tree *tree)

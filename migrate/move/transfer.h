@@ -34,6 +34,7 @@ enum transfer_id {
 #define TRANSFER(number, name) TRANSFER_##name = (number),
 #include "migrate/move/transfers.def"
 #undef TRANSFER
+	TRANSFER_LAST_NEEDED = TRANSFER_deadlines, /* A target must have all up to this one. */
 	TRANSFERS_MAX = 32,
 };
 
@@ -129,10 +130,8 @@ struct target_transfers {
 
 /* ---- for a transfer ---- */
 
-/* A node of an older version lacks some. Known from SOURCE_STAGE_CHECK on, and only in a move. */
+/* A node of an older version lacks the last. Known from SOURCE_STAGE_CHECK on, and only in a move. */
 bool transfer_is_at_target(const struct source *s, enum transfer_id id);
-/* In a move: the target has the transfer. Else true: the images are for this version. */
-bool transfer_is_understood(const struct source *s, enum transfer_id id);
 void source_stage_hold(struct source *s);
 /* May free S. */
 void source_stage_release(struct source *s);

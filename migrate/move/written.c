@@ -59,11 +59,8 @@ void written_explain(int status, const struct job_packet *rep, char ret_reason[R
 static void listed(void *ctx, int status, const struct job_packet *rep, int fd)
 {
 	struct source *s = ctx;
-	/* A checkpoint leaves out all files that a list lacks. Without one, it goes by their dates.
-	 */
-	const bool is_useless = status || (rep->args.is_partial && s->p.kind == SOURCE_CHECKPOINT);
-	int r = is_useless ? 0 :
-			     images_write(s->images_path, WRITTEN_IMAGE, 0, rep->data, rep->len[0]);
+	const int r = status ? 0 :
+			       images_write(s->images_path, WRITTEN_IMAGE, 0, rep->data, rep->len[0]);
 
 	(void)fd;
 	if (r)
@@ -77,16 +74,11 @@ void written_save(struct source *s)
 	guest_ask(s->p.guest, JOB_PAIR_WRITTEN, NULL, -1, listed, s);
 }
 
-int written_load(const char *images_path, char **ret_paths, size_t *ret_len)
-{
-	return file_load(images_path, WRITTEN_IMAGE, JOB_STREAM_CHUNK, ret_paths, ret_len);
-}
-
 void written_restore(const struct target *t)
 {
 	_cleanup_free_ char *paths = NULL;
 	size_t len;
 
-	if (!written_load(t->images_path, &paths, &len))
+	if (!file_load(t->images_path, WRITTEN_IMAGE, JOB_STREAM_CHUNK, &paths, &len))
 		watch(t->guest, paths, len);
 }

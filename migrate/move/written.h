@@ -16,8 +16,6 @@ void written_describe(const char *path, char ret_reason[REASON_MAX]);
 void written_explain(int status, const struct job_packet *rep, char ret_reason[REASON_MAX]);
 /* A job that moves keeps its local files, so the list moves too. */
 void written_save(struct source *s);
-/* What written_save() has stored: paths that end in NUL, to be freed. 0 or -errno. */
-int written_load(const char *images_path, char **ret_paths, size_t *ret_len);
 void written_restore(const struct target *t);
 
 #endif

@@ -201,3 +201,12 @@ void file_use_set_inode(const struct wire_blob *uses, size_t nr, uint64_t ino)
 	put_le16(p + 6, FILE_CLUSTER);
 	put_le64(p + 24, ino);
 }
+
+void file_uses_replace(const struct wire_blob *uses, uint64_t old, uint64_t new)
+{
+	struct file_use u;
+
+	for (size_t i = 0; old != new && file_use_get(uses, i, &u); i++)
+		if (u.class == FILE_PRIVATE && u.what == old)
+			put_le64((uint8_t *)(uintptr_t)uses->p + i * FILE_USE_LEN + 24, new);
+}

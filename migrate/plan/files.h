@@ -54,6 +54,8 @@ int file_use_put(struct wire_writer *w, const struct file_use *u);
 bool file_use_get(const struct wire_blob *uses, size_t nr, struct file_use *ret_use);
 /* Makes use NR, which must exist, demand the inode INO of the cluster. */
 void file_use_set_inode(const struct wire_blob *uses, size_t nr, uint64_t ino);
+/* Makes the uses of FILE_PRIVATE that demand the hash OLD demand NEW. */
+void file_uses_replace(const struct wire_blob *uses, uint64_t old, uint64_t new);
 /* Those of process PID, which stand together. */
 struct wire_blob file_uses_of(const struct wire_blob *uses, uint32_t pid);
 /* The one of these that H belongs to. False: the process had none there. */

@@ -58,7 +58,7 @@ static int check_private(struct checker *c, const struct held *h)
 	/* Home's own file is shared as before, except through a mapping. One without a name cannot be found there. */
 	if (plan_stays_at_home(&c->cfs, h))
 		return S_ISREG(h->mode) && (h->kind == HELD_MAP || !h->nlink) ? add_object(c, "shared-file", BY_INODE | BY_MAP, h) : 0;
-	if (h->size > PRIVATE_MAX && S_ISREG(h->mode) && plan_must_travel(h) && !c->cfs.has_moved && !(c->conf->is_checkpoint && h->nlink) &&
+	if (h->size > PRIVATE_MAX && S_ISREG(h->mode) && plan_must_travel(h) && !(c->conf->is_checkpoint && h->nlink) &&
 	    !c->cfs.saved.len)
 		reasons_add(c->reasons, "local-file of %d %s: at most %u MB of private files can move, put it on /cluster",
 			    h->pid, h->link,

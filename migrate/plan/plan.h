@@ -170,7 +170,6 @@ struct plan_devs {
 	uint64_t dev[PLAN_MOUNTS_MAX];
 	size_t nr;
 	uint64_t own[PRIVATE_DIRS]; /* 0: this one is not private */
-	bool has_moved; /* they are a job's own mounts */
 	struct data_dirs data; /* the directories that it goes on using at home; none if its files travel as copies */
 	struct data_dirs saved; /* where a supervisor saves the local files that it writes, or that `user` owns; else none */
 	uint32_t user;

@@ -84,7 +84,7 @@ void plan_data_dirs(const struct tree *tree, struct data_dirs *ret_dirs)
 static void read_devs(pid_t pid, const char *type, bool as_copies, struct plan_devs *ret_devs)
 {
 	_cleanup_mounts_ struct mounts m = { 0 };
-	unsigned dirs = 0;
+	unsigned dirs;
 
 	ret_devs->nr = 0;
 	ret_devs->homefs = 0;
@@ -95,18 +95,15 @@ static void read_devs(pid_t pid, const char *type, bool as_copies, struct plan_d
 
 		if (plan_is_cluster_mount(e, type) && ret_devs->nr < sizeof(ret_devs->dev) / sizeof(ret_devs->dev[0]))
 			ret_devs->dev[ret_devs->nr++] = e->dev;
-		if (!strcmp(e->type, "overlay") && !strcmp(e->source, PRIVATE_SOURCE) && private_dir_of(e->dir + 1) >= 0)
-			dirs |= 1u << private_dir_of(e->dir + 1);
 		if (homefs_is_mount(e))
 			ret_devs->homefs = e->dev;
 		if (homefs_is_mount(e) && !as_copies)
 			data_dirs_add(&ret_devs->data, DATA_DIR, e->dir + 1);
 	}
 	plan_places_read(pid, ret_devs);
-	ret_devs->has_moved = dirs;
-	if (!dirs && !as_copies && !ret_devs->homefs)
+	if (!as_copies && !ret_devs->homefs)
 		scan_data_dirs(pid, &m, &ret_devs->data);
-	dirs |= ret_devs->data.len ? 1u << PRIVATE_SHM : PRIVATE_ALWAYS;
+	dirs = ret_devs->data.len ? 1u << PRIVATE_SHM : PRIVATE_ALWAYS;
 	for (int i = 0; i < PRIVATE_DIRS; i++)
 		ret_devs->own[i] = dirs & 1u << i ? dev_of(ret_devs, pid, i) : 0;
 }
@@ -136,7 +133,7 @@ void plan_devs_of_tree(const struct tree *tree, const char *type, bool as_copies
 	read_devs(tree->procs[0].pid, type, as_copies, ret_devs);
 	if (ret_devs->data.len && !ret_devs->homefs)
 		add_working_dirs(tree, &ret_devs->data);
-	for (size_t i = 0; i < tree->nr && !ret_devs->has_moved && !ret_devs->data.len; i++) {
+	for (size_t i = 0; i < tree->nr && !ret_devs->data.len; i++) {
 		held_paths(tree->procs[i].pid, note_work, ret_devs);
 		held_fds(tree->procs[i].pid, note_work, ret_devs);
 	}

@@ -156,7 +156,7 @@ static bool is_local(const struct plan_conf *conf, const struct plan_devs *devs,
 {
 	/* The private files of a job that has moved or resumes concern only that job. */
 	if (conf->relay &&
-	    (devs->has_moved || devs->saved.len || (devs->homefs && h->dev != devs->homefs)) &&
+	    (devs->saved.len || (devs->homefs && h->dev != devs->homefs)) &&
 	    plan_is_private(devs, h))
 		return false;
 	if (S_ISREG(h->mode) && plan_devs_has(devs, h->dev))
@@ -238,9 +238,6 @@ int plan_locks_check_fd(const struct plan_conf *conf, const struct plan_devs *de
 			depends_add(conf->depends, "lock", DEPENDS_HOME, "%s", fd->link);
 		return 0;
 	}
-	/* cfs-home keeps the file open while the home node holds the lock (lock_mirror.h). */
-	if (conf->relay && devs->has_moved && plan_is_private(devs, fd) && fd->has_advisory_lock)
-		return objects_add(objects, "local-lock", BY_INODE, fd) ? 0 : -ENOMEM;
 	if (!is_local(conf, devs, fd) || fd->flags & O_PATH)
 		return 0;
 	if (is_through_home)

@@ -17,7 +17,6 @@
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/process/proc_maps.h"
-#include "migrate/files/overlay/logs.h"
 #include "migrate/plan/plan.h"
 #include "migrate/plan/plan_relay.h"
 
@@ -118,7 +117,21 @@ static bool can(pid_t pid, int fd, mode_t what)
 	return st.st_mode & what;
 }
 
-/* Each can do with a copy of its own: both only read it, or it is a log that one writes and the other reads, or that both append to. */
+enum log_use { LOG_NONE, LOG_WRITTEN, LOG_READ };
+
+/* Who reads by pread(2), as databases do, stays at offset 0. */
+static enum log_use log_use_of(const struct held *h)
+{
+	int dir = h->kind == HELD_FD && S_ISREG(h->mode) && h->nlink && h->link[0] == '/' ? private_dir_of(h->link + 1) : -1;
+
+	if (dir < 0 || dir == PRIVATE_SHM || h->flags & O_PATH)
+		return LOG_NONE;
+	if ((h->flags & O_ACCMODE) == O_RDONLY)
+		return h->pos || h->size < PRIVATE_BLOCK ? LOG_READ : LOG_NONE;
+	return h->flags & O_APPEND || (h->flags & O_ACCMODE) == O_WRONLY ? LOG_WRITTEN : LOG_NONE;
+}
+
+/* A checkpoint can do with a copy: both only read it, or it is a log that one writes and the other reads, or that both append to. */
 static bool can_part(const struct object *o, pid_t pid, int fd)
 {
 	enum log_use ours = log_use_of(&o->h), theirs;

@@ -101,10 +101,8 @@ static const char *find_obstacle(const struct plan_devs *devs, const struct tree
 {
 	if (!is_forwarded)
 		return watch_is_on_open_file(w) ? NULL :
-						  "inotify would miss the changes made on the home "
-						  "node, in a copy or on a "
-						  "node with an older CFS: put it on /cluster, or "
-						  "let the program poll";
+						  "a checkpoint can hold only a watch on an open file: "
+						  "put it on /cluster, or let the program poll";
 	if (!w->path)
 		return plan_watch_is_modest(w) ?
 			       NULL :

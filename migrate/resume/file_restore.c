@@ -364,6 +364,22 @@ static bool is_changed_by_others(const struct restoring *s, const struct job_fil
 		nsec_to_timespec(now->ctime).tv_sec > s->watch->dir->last_write);
 }
 
+/* The job has written F, and then another program has. */
+static enum reset_action judge_local(const struct restoring *s, const struct job_file *f,
+				     const struct wire_pfile *now)
+{
+	const bool is_same = is_same_inode(&f->saved, now);
+
+	return reset_decide(&(struct reset_case){
+		.history = s->conf->ended_cleanly && is_same ? HISTORY_OTHERS : HISTORY_MIXED,
+		.use = f->flags & REPORT_HELD ? POINT_READS | POINT_SEEKS : POINT_CLOSED,
+		.hint = s->conf->accepts_changes ? RESET_ACCEPTS_CHANGES : 0,
+		.is_same_inode = is_same,
+		.has_grown = compare(f, now) == GROWN,
+		.size = now->size,
+		.saved_size = f->saved.size });
+}
+
 static int restore_local(struct restoring *s, const struct job_file *f,
 			 const struct wire_pfile *now)
 {
@@ -386,6 +402,13 @@ static int restore_local(struct restoring *s, const struct job_file *f,
 	/* Then it is the file of another job in the same directory. */
 	if (f->flags & FILE_BY_DATE && is_changed_by_others(s, f, now))
 		return is_same_inode(&f->saved, now) ? 0 : TAKEN;
+	if (f->flags & FILE_OWN && S_ISREG(now->mode) && is_changed_by_others(s, f, now) &&
+	    (is_same_inode(&f->saved, now) || made_earlier(s, now))) {
+		const enum reset_action action = judge_local(s, f, now);
+
+		if (action != RESET_REPLACE)
+			return action == RESET_STOP ? CHANGED : 0;
+	}
 	if (S_ISREG(f->saved.mode) && !*f->saved.link && !(f->flags & FILE_HAS_COPY))
 		return NO_COPY;
 	if (now->mode && !(f->flags & FILE_OWN) && s->conf->is_other_job && s->conf->checks_closed)

@@ -132,8 +132,7 @@ static uint32_t classify(const struct saving *s, const struct job_file *f,
 	if (!is_local)
 		return flags & REPORT_HELD || is_compared(f, flags, now) ? flags | removal_of(f) :
 									   0;
-	if (!s->conf->saves_local || S_ISSOCK(now->mode) || S_ISCHR(now->mode) ||
-	    S_ISBLK(now->mode))
+	if (S_ISSOCK(now->mode) || S_ISCHR(now->mode) || S_ISBLK(now->mode))
 		return 0;
 	if (flags & REPORT_HELD || (flags && S_ISDIR(now->mode)))
 		return flags | FILE_LOCAL;

@@ -8,7 +8,6 @@
 enum { FILE_PROBLEM_MAX = 1024 };
 
 struct file_save_conf {
-	bool saves_local;
 	uint64_t local_max; /* bytes */
 	const char *excluded; /* the directory of --files, or NULL */
 	bool is_whole_script; /* No line of the batch script runs again. */

@@ -239,7 +239,7 @@ static bool receive(struct file_watch *w)
 	return len > 0 && !wire_put_bytes(&w->input, bytes, (size_t)len);
 }
 
-bool file_watch_read(struct file_watch *w, bool *ret_saves_local)
+bool file_watch_read(struct file_watch *w)
 {
 	bool is_stopped = false;
 
@@ -249,7 +249,6 @@ bool file_watch_read(struct file_watch *w, bool *ret_saves_local)
 
 		while (!is_stopped && file_report_get(&rd, &r)) {
 			is_stopped = r.flags & REPORT_SAVE_FILES;
-			*ret_saves_local = r.id;
 			take_report(w, &r);
 		}
 		w->input.len = (size_t)(rd.end - rd.p);

@@ -30,7 +30,7 @@ struct file_watch {
 /* Returns the socket for the job's stub (FILE_REPORT_FD), or -errno. */
 int file_watch_open(struct file_watch *w, const struct resume_dir *dir);
 /* Takes the waiting reports. True: the job is stopped, and waits for file_watch_answer(). */
-bool file_watch_read(struct file_watch *w, bool *ret_saves_local);
+bool file_watch_read(struct file_watch *w);
 /* ERROR is 0 or -errno. */
 void file_watch_answer(struct file_watch *w, int error);
 /* Makes the job wait whenever it opens the file FD, to which its output is copied. */

@@ -203,10 +203,10 @@ static void check_direct_steps(struct run *r)
 
 static void serve_files(struct run *r)
 {
-	struct file_save_conf conf = { false, r->options->scratch_max, r->files, r->script_word,
+	struct file_save_conf conf = { r->options->scratch_max, r->files, r->script_word,
 				       script_began_ns(r) };
 	char problem[FILE_PROBLEM_MAX] = "";
-	const bool is_stopped = file_watch_read(&r->watch, &conf.saves_local);
+	const bool is_stopped = file_watch_read(&r->watch);
 
 	check_direct_steps(r);
 	if (!is_stopped)

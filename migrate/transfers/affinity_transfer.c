@@ -118,36 +118,19 @@ static int find_bound(const struct source *s, struct threads *all)
 	return r ? r : each_thread(&s->tree, note_thread, all);
 }
 
-/* Before the stop this only refuses a target that would lose the affinity. */
-static void collect(struct source *s, bool is_dumped)
+static void save(struct source *s)
 {
 	struct threads all = { 0 };
 	_cleanup_close_ int images = -1;
-	int r = is_dumped || !transfer_is_understood(s, TRANSFER_affinity) ? find_bound(s, &all) :
-									     0;
+	int r = find_bound(s, &all);
 
-	if (!r && all.bound.nr && !transfer_is_understood(s, TRANSFER_affinity)) {
-		source_fail(s, -EOPNOTSUPP,
-			    "%s: cpu-affinity of thread %d would be lost with that version of CFS: "
-			    "upgrade the node, or allow all processors with taskset -a -p",
-			    service_node_name(s->svc, s->p.target), all.bound.v[0].tid);
-	} else if (!r && all.bound.nr) {
+	if (!r && all.bound.nr) {
 		images = open(s->images_path, O_PATH | O_DIRECTORY | O_CLOEXEC);
 		r = images < 0 ? -errno : store(images, &all.bound);
 	}
 	if (r)
 		source_fail(s, r, "cannot save the processor affinity: %s", strerror(-r));
 	threads_release(&all);
-}
-
-static void check(struct source *s)
-{
-	collect(s, false);
-}
-
-static void save(struct source *s)
-{
-	collect(s, true);
 }
 
 /* ---- the target ---- */
@@ -191,7 +174,6 @@ static void restore(struct target *t)
 }
 
 const struct transfer affinity_transfer = {
-	.source_stage[SOURCE_STAGE_CHECK] = check,
 	.source_stage[SOURCE_STAGE_DUMPED] = save,
 	.target_stage[TARGET_STAGE_RESTORED] = restore,
 };

@@ -54,7 +54,7 @@ static int find_entries(const struct tree *tree, struct entries *all)
 static void save(struct source *s)
 {
 	struct entries all = { 0 };
-	int r = transfer_is_understood(s, TRANSFER_deadlines) ? find_entries(&s->tree, &all) : 0;
+	int r = find_entries(&s->tree, &all);
 
 	if (!r && all.nr)
 		r = file_replace(s->images_path, FILE_NAME, all.v, all.nr * sizeof(*all.v), 0600);

@@ -23,7 +23,7 @@
 #define CMDLINE_MAX 65536
 
 struct state {
-	char *target_mounts; /* the reply to move_devices; NULL: the target is too old to say */
+	char *target_mounts; /* the reply to move_devices; NULL: it is no move */
 	int layers; /* the job's; -1: none */
 };
 
@@ -89,7 +89,7 @@ static void ask_target(struct source *s)
 	if (!state)
 		return;
 	state->layers = g && g->layers >= 0 ? fcntl(g->layers, F_DUPFD_CLOEXEC, 0) : -1;
-	if (s->p.kind != SOURCE_MOVE || !transfer_is_at_target(s, TRANSFER_device))
+	if (s->p.kind != SOURCE_MOVE)
 		return;
 	source_stage_hold(s);
 	service_call(s->svc, s->p.target, MSG_move_devices, &(struct msg_move_devices_req){},
@@ -201,7 +201,7 @@ static int check_database(void *ctx, const struct held *fd)
 	int r = 0;
 
 	/* cfs-home keeps the connections to a database in a data directory apart. */
-	if (!is_cluster && !plan_place_of(&l->devs, fd) && !l->s->saves_local)
+	if (!is_cluster && !plan_place_of(&l->devs, fd) && !l->s->is_supervised)
 		return 0;
 	/* A local file is refused, which takes more evidence. */
 	if (!databases_is_one(fd) && !databases_is_empty_one(fd, !is_cluster))
@@ -212,12 +212,9 @@ static int check_database(void *ctx, const struct held *fd)
 		problem = "was opened both before and after the last move: try again when one "
 			  "connection is closed";
 	else if (!is_cluster && (fd->flags & O_ACCMODE) == O_RDWR &&
-		 (l->s->p.kind == SOURCE_MOVE || l->s->saves_local))
+		 (l->s->p.kind == SOURCE_MOVE || l->s->is_supervised))
 		problem = "could be damaged by a new connection after the move: try again when it "
 			  "is closed, or put it on /cluster";
-	else if (is_cluster && !transfer_is_understood(l->s, TRANSFER_device))
-		problem = "could be damaged on a node with that version of CFS: try again when it "
-			  "is closed, or upgrade the target";
 	if (problem)
 		reasons_add(l->reasons, "device-number fd %d of %d %s: this SQLite database %s",
 			    fd->fd, fd->pid, fd->link, problem);

@@ -97,7 +97,7 @@ static void publish_outcome(struct source *s)
 	begin(s, has_moved ? EVENT_POST_MOVE : EVENT_MOVE_FAILED, &d);
 	if (!has_moved)
 		event_add(&d, "reason", s->reason);
-	if (!has_moved || (!s->restarted && !transfer_is_at_target(s, TRANSFER_events)))
+	if (!has_moved)
 		events_record(s->svc, &d);
 	events_run_hooks(s->svc,
 			 &(struct hook_request){ .event = &d, .job = s->job, .uid = s->p.uid });

@@ -22,13 +22,6 @@ static void save(struct source *s)
 
 	if (!group)
 		return;
-	if (!transfer_is_understood(s, TRANSFER_foreground)) {
-		source_fail(s, -EOPNOTSUPP,
-			    "%s: tty would be lost to the shell's foreground job with that version "
-			    "of CFS: upgrade the node, or wait until that job has ended",
-			    service_node_name(s->svc, s->p.target));
-		return;
-	}
 	put_le32(bytes, (uint32_t)group);
 	r = file_replace(s->images_path, FILE_NAME, bytes, sizeof(bytes), 0600);
 	if (r)

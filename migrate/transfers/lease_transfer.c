@@ -22,16 +22,6 @@ static void handlers(struct service *svc)
 	rpc_handle(svc->rpc, MSG_job_lease, on_lease, svc);
 }
 
-static void check(struct source *s)
-{
-	if (s->whole && s->p.guest && guest_is_supervised(s->p.guest) &&
-	    !transfer_is_at_target(s, TRANSFER_lease))
-		source_fail(s, -EOPNOTSUPP,
-			    "the target's CFS is too old for a job of cfs run --restart: upgrade "
-			    "it, or choose another node");
-	declared_check_move(s);
-}
-
 /* Before the vote, so that a copy whose source dies cannot resume after the job's restart. */
 static void restored(struct target *t)
 {
@@ -52,7 +42,7 @@ static void running(struct target *t)
 const struct transfer lease_transfer = {
 	.skips = SKIP_CHECKPOINTS | SKIP_EPOCHS,
 	.handlers = handlers,
-	.source_stage[SOURCE_STAGE_CHECK] = check,
+	.source_stage[SOURCE_STAGE_CHECK] = declared_check_move,
 	.target_stage[TARGET_STAGE_RESTORED] = restored,
 	.target_stage[TARGET_STAGE_RUNNING] = running,
 };

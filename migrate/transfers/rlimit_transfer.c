@@ -42,7 +42,7 @@ static void check(struct source *s)
 	if (s->p.kind == SOURCE_MOVE && limits_v1_has_others(s->p.root))
 		source_warn(s, "it loses its limits on swap or disks of cgroup v1: set them "
 			       "again on its new node");
-	if (!transfer_is_at_target(s, TRANSFER_rlimit))
+	if (s->p.kind != SOURCE_MOVE)
 		return;
 	for (size_t i = 0; i < s->tree.nr; i++)
 		rlimits_include(s->tree.procs[i].pid, &most);

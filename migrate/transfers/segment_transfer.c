@@ -147,11 +147,6 @@ static void found(uv_work_t *work, int status)
 	const struct state *st = of_source(s);
 	bool has_any = !st->error && st->all.nr;
 
-	if (has_any && !transfer_is_understood(s, TRANSFER_segment))
-		source_fail(
-			s, -EOPNOTSUPP,
-			"%s: sysv-shm id %d cannot move to that version of CFS: upgrade the node",
-			service_node_name(s->svc, s->p.target), st->all.v[0].id);
 	for (size_t i = 0; has_any && i < st->all.nr; i++) {
 		const struct msg_move_segment_req req = describe(&st->all.v[i]);
 

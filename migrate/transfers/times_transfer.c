@@ -111,15 +111,6 @@ static void saved(uv_work_t *work, int status)
 	source_stage_release(s);
 }
 
-static void check(struct source *s)
-{
-	if (s->p.kind == SOURCE_MOVE && !s->is_vm && !transfer_is_understood(s, TRANSFER_times))
-		source_warn(s,
-			    "its processor times start again, because %s runs an older version "
-			    "of CFS: upgrade that node",
-			    service_node_name(s->svc, s->p.target));
-}
-
 static void check_traits(struct source *s)
 {
 	struct rlimit limits[RLIM_NLIMITS];
@@ -127,28 +118,22 @@ static void check_traits(struct source *s)
 	if (s->p.kind != SOURCE_MOVE || transfer_is_at_target(s, TRANSFER_traits))
 		return;
 	for (const struct tree_proc *p = s->tree.procs; p < s->tree.procs + s->tree.nr; p++)
-		if (sample_io_priority(p->pid) ||
-		    (rlimits_read(p->pid, limits) && limits[RLIMIT_CPU].rlim_cur != RLIM_INFINITY))
+		if (rlimits_read(p->pid, limits) && limits[RLIMIT_CPU].rlim_cur != RLIM_INFINITY)
+			source_take_answer(s, 0,
+					   "rlimit: its version of CFS would start the limit of "
+					   "processor time again: upgrade that node");
+		else if (sample_io_priority(p->pid))
 			source_warn(s,
-				    "its limit of processor time starts again, or it loses its I/O "
-				    "priority, because %s runs an older version of CFS: upgrade "
-				    "that node",
+				    "it loses its I/O priority, because %s runs an older version "
+				    "of CFS: upgrade that node",
 				    service_node_name(s->svc, s->p.target));
 }
 
 static void save(struct source *s)
 {
-	struct times_work *w;
+	struct times_work *w = calloc(1, sizeof(*w));
 	int r;
 
-	if (!transfer_is_understood(s, TRANSFER_times)) {
-		log_info(
-			"migrate",
-			"job %s loses its start time and CPU time: %s runs an older version of CFS",
-			s->job, service_node_name(s->svc, s->p.target));
-		return;
-	}
-	w = calloc(1, sizeof(*w));
 	if (!w) {
 		fail_source(s, -ENOMEM);
 		return;
@@ -240,7 +225,7 @@ static void fail_target(struct target *t, int error)
 		    strerror(-error));
 }
 
-/* The source cannot foresee this. A restart has no source, and an older one ignores the warning. */
+/* The source cannot foresee this. A restart has no source. */
 static void warn_of_hook(struct target *t, const struct times_work *w)
 {
 	log_info("migrate", "process %d of job %s gets no clock hook: %s", w->hook_error_id, t->id,
@@ -310,7 +295,6 @@ static void restore(struct target *t)
 }
 
 const struct transfer times_transfer = {
-	.source_stage[SOURCE_STAGE_CHECK] = check,
 	.source_stage[SOURCE_STAGE_DUMPED] = save,
 	.target_stage[TARGET_STAGE_RESTORED] = restore,
 };

@@ -207,8 +207,6 @@ static void check(struct source *s)
 	} else if (s->p.lazy) {
 		source_fail(s, -EOPNOTSUPP,
 			    "a virtual machine cannot move lazily: leave out --lazy");
-	} else if (!transfer_is_understood(s, TRANSFER_vm)) {
-		source_take_answer(s, 0, VM_TOO_OLD);
 	} else if (sender_create(s, &vm->start.spec)) {
 		source_fail(s, -ENOMEM, "out of memory");
 	} else {

@@ -80,7 +80,7 @@ migrate: cluster wire common
 	migrate/net/forward
 	migrate/plan
 	migrate/files/homefs
-	migrate/files/overlay migrate/files/watch
+	migrate/files/watch
 	migrate/files
 	migrate/net
 	migrate/process

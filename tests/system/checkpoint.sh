@@ -4,7 +4,6 @@
 # What is saved goes on, and comes back as it was: on another node, after all nodes were off, with the files that it was writing.  What was
 # changed since is not started.
 . "$(dirname "$0")/../lib/functions.sh"
-. "$CFS_SRCDIR/tests/lib/driven.sh"
 requires_lab
 requires_program python3
 requires_program setfacl
@@ -77,30 +76,6 @@ must_be "its exit status" $status 6
 must_be "what it said" "$(on node1 cat /cluster/w/out)" "lines $(lines) right"
 on node1 sh -c 'seq "$(wc -l </cluster/w/log)" | cmp - /cluster/w/log' || fail "a line is missing, or there twice"
 end_if_short
-
-step "a restart and a later move name the local files that are copies"
-start_driven copies
-does 'db = sqlite3.connect("/tmp/wal.db", isolation_level=None)
-db.execute("pragma journal_mode=wal"); db.execute("create table t(x)"); notes = open("/tmp/notes", "w+")'
-on node1 sh -c "cfs checkpoint $pid /cluster/saved/copies; kill $pid"
-on node1 sh -c 'setsid -f cfs restart --force /cluster/saved/copies </dev/null >/dev/null 2>/cluster/w/warning'
-does 'db.execute("insert into t values(1)"); print("new", file=notes, flush=True)'
-at_home 'cat /tmp/notes' ""
-copies="it works on copies of its local files (the SQLite database /tmp/wal.db, /tmp/*and 1 more)"
-eventually 10 "the restart warns" on node1 test -s /cluster/w/warning
-said=$(on node1 cat /cluster/w/warning)
-[[ $said == "cfs restart: warning: "$copies* ]] || fail "the restart says: $said"
-pid=$(on node1 pgrep -f '^python3 /cluster/driven/copies.py')
-for option in --dry-run --; do
-	said=$(on node1 cfs migrate $option "$pid" node2 2>&1)
-	[[ $said == *", but "*$copies* ]] || fail "cfs migrate $option says: $said"
-done
-does 'for name in "plain", "setuid", "tagged": save(f"/tmp/{name}", "")
-os.chmod("/tmp/setuid", 0o4755); os.setxattr("/tmp/tagged", "user.tag", b"x")'
-tell 'os._exit(0)'
-losses() { on node1 grep -o '/tmp/[a-z]* is copied back without' /cluster/w/warning | cut -d ' ' -f 1 | sort | xargs; }
-has_reported() { [[ $(losses) == "/tmp/setuid /tmp/tagged" ]]; }
-eventually 30 "the attributes that do not come home are reported" has_reported
 
 step "a large file is copied while the process changes it, and fits its memory"
 on node1 tee /cluster/w/count.py >/dev/null <<'END'

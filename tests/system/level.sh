@@ -8,8 +8,8 @@
 . "$CFS_SRCDIR/tests/lib/releases.sh"
 requires_lab
 requires_program python3
-release=19acdda old_version=0.1.0 old_level=7 old_format=1
-refusal="speaks protocol version $newest_level, this node 7"
+release=9da5e179 old_version=0.4.0 old_level=10 old_format=10
+refusal="at level $newest_level, and this version supports level $old_level"
 out=$(mktemp -d -p /var/tmp)	# every node sees it
 trap 'rm -rf "$out"' EXIT
 stage_release "$release" "$out/old"
@@ -56,11 +56,9 @@ must_fail "node3: cfsd is of version $old_version" on node1 cfs upgrade
 must_fail "node2: cfsd is of version $old_version" on node1 cfs upgrade --force
 must_fail "waiting for" on node1 cfs upgrade --wait=1s
 must_be "the available level" "$(says node1 's["available_level"]')" None
-if [[ $release != 19acdda ]]; then
-	on node2 cfs metrics --listen 127.0.0.1:9480 </dev/null >"$out/metrics" 2>&1 &
-	exporter=$!
-	eventually 30 "the exporter runs" grep -qs serving "$out/metrics"
-fi
+on node2 cfs metrics --listen 127.0.0.1:9480 </dev/null >"$out/metrics" 2>&1 &
+exporter=$!
+eventually 30 "the exporter runs" grep -qs serving "$out/metrics"
 
 step "the mount and the job of node2 outlive the upgrade of its cfsd; node3 stays old and stops"
 install_programs node2 "$out/new"
@@ -68,11 +66,9 @@ stop_cfsd node2
 lab start node2
 eventually 60 "three replicas are in sync" copies_in_sync node1 3
 stop_cfsd node3
-if [[ -n ${exporter:-} ]]; then
-	must_fail "node2: an old cfs metrics runs (pid " on node1 cfs upgrade
-	on node2 pkill -f '^cfs metrics'
-	wait "$exporter" || true
-fi
+must_fail "node2: an old cfs metrics runs (pid " on node1 cfs upgrade
+on node2 pkill -f '^cfs metrics'
+wait "$exporter" || true
 eventually 30 "the obstacles are named" obstacles_are "node2:job node2:mount node3:down"
 must_fail "node2: the mount /cluster runs an old mount.fuse.cfs (pid " on node1 cfs upgrade
 must_fail "node2: the job of process " on node1 cfs upgrade

@@ -147,16 +147,3 @@ has_said "and the node can save 4 MiB"
 must_fail "and the node can save 4 MiB" on node2 cfs node drain --processes node1
 on node1 rm /tmp/large
 on node1 cfs node drain --processes node1
-
-step "and to a job that works on copies"
-on node1 cfs node drain --undo node1
-on node1 sh -c 'cd /cluster; setsid -f sleep 1002 </dev/null >/dev/null 2>&1'
-eventually 30 "the process runs" on node1 pgrep -fx 'sleep 1002' >/dev/null
-pid=$(running node1 -fx 'sleep 1002')
-on node1 cfs checkpoint "$pid" /cluster/saved
-on node1 kill "$pid"
-on node1 sh -c 'setsid -f cfs restart /cluster/saved </dev/null >/dev/null 2>&1'
-eventually 30 "it runs again" on node1 pgrep -fx 'sleep 1002' >/dev/null
-is_objected() { [[ $(on node1 cfs node drain --processes --dry-run node1 2>&1) == *"overlay (/tmp)"* ]]; }
-eventually 30 "the dry run names it" is_objected
-must_fail "overlay (/tmp)" on node1 cfs node drain --processes node1

@@ -70,7 +70,7 @@ user 'cd /tmp; rm -r parts changed input result held lock other'
 for node in node1 node2; do
 	said=$(user 'cfs restart saved 2>&1' $node)
 	must_be "/tmp of $node" "$(user 'cd /tmp; echo * parts/*' $node)" "changed held input parts parts/1 parts/2"
-	[[ $said == *"/tmp/result is not copied back, because the process has not changed it"* && $said =~ /var/tmp/cfs-kept-[[:alnum:]]+ ]] || fail "it said: $said"
+	[[ $said == *"brought back /tmp/lock and other files, which the process has not used"* && $said =~ /var/tmp/cfs-kept-[[:alnum:]]+ ]] || fail "it said: $said"
 	kept=${BASH_REMATCH[0]}
 	must_be "the kept files" "$(user "cd $kept/tmp; echo * \$(<result); rm -r $kept" $node)" "lock other result 1"
 done

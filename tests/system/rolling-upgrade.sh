@@ -355,6 +355,10 @@ move_server hops node2
 move_server returns node3
 save_job saved-at-home node1
 save_job saved-away node2
+on node1 sh -c 'echo stayed >/tmp/input; cd /cluster
+	sh -c "until [ -e restarted.go ]; do sleep .3; done; cp /tmp/input /tmp/output" restarted </dev/null >/dev/null 2>&1 &
+	sleep 1; cfs checkpoint $! restarted && kill $!; wait
+	setsid -f cfs restart --node node2 restarted </dev/null >/dev/null 2>&1'
 all_go_on
 
 switch_node node1 new
@@ -392,6 +396,10 @@ move_server returns node1
 move_server returns node2
 stop_server hops
 stop_server returns
+step "a job that the old release has restarted on copies of its local files cannot move, and loses nothing"
+must_fail "end it and restart its checkpoint" on node2 sh -c 'cfs migrate $(pgrep -of "^sh -c until .* restarted$") node3'
+on node1 touch /cluster/restarted.go
+eventually 60 "its file comes home" on node1 grep -qs stayed /tmp/output
 step "the checkpoints of the old release restart"
 restart_job saved-at-home node2
 restart_job saved-away node3

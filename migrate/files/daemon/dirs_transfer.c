@@ -3,19 +3,9 @@
 #include "migrate/files/daemon/dirs.h"
 #include "migrate/files/daemon/epoll_files.h"
 #include "migrate/files/daemon/guest_home.h"
+#include "migrate/files/daemon/watch_writers.h"
 #include "migrate/move/source_state.h"
 #include "migrate/move/supervisor.h"
-#include "migrate/move/written.h"
-
-/* A batch job shares /tmp with its user's other jobs, so new files there need not be its own. */
-static void stopped(struct source *s)
-{
-	const struct guest *g = s->p.guest;
-
-	source_dirs_thaw(s);
-	if (s->p.kind == SOURCE_CHECKPOINT && g && g->caller.pid && !g->job.moves)
-		written_save(s);
-}
 
 static void check_files(struct source *s, struct reasons *reasons)
 {
@@ -29,9 +19,15 @@ static void pack_files(struct source *s, struct reasons *reasons)
 	source_private_pack(s, reasons);
 }
 
+static void dumped(struct source *s)
+{
+	supervisor_save_files(s);
+	watch_writers_ask(s);
+}
+
 static int dump_options(struct source *s, struct criu_options *o)
 {
-	o->has_large_ghosts = s->saves_local;
+	o->has_large_ghosts = s->is_supervised;
 	return 0;
 }
 
@@ -43,15 +39,15 @@ const struct transfer dirs_transfer = {
 	.source_stage = { [SOURCE_STAGE_CHECK] = source_dirs_check,
 			  [SOURCE_STAGE_PREPARE] = source_dirs_prepare,
 			  [SOURCE_STAGE_PAUSE] = source_dirs_await_commit,
-			  [SOURCE_STAGE_STOPPED] = stopped,
-			  [SOURCE_STAGE_DUMPED] = supervisor_save_files },
+			  [SOURCE_STAGE_STOPPED] = source_dirs_thaw,
+			  [SOURCE_STAGE_DUMPED] = dumped },
 	.dump_options = dump_options,
 	.check_files = check_files,
 	.pack_files = pack_files,
 	.stays = source_dirs_thaw,
 	.source_release = source_dirs_release,
 	.unpack_files = target_dirs_unpack,
-	.target_stage = { [TARGET_STAGE_MOUNT] = target_dirs_mount_overlay,
+	.target_stage = { [TARGET_STAGE_MOUNT] = target_dirs_check,
 			  [TARGET_STAGE_RESUME] = target_dirs_resume,
 			  [TARGET_STAGE_RUNNING] = target_dirs_settle },
 	.target_release = target_dirs_release,

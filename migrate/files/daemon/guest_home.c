@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Starts cfs-home for a guest: to show it the files of its home, to continue its logs and locks, and to give back what it has changed. */
+/* Starts cfs-home for a guest: to show it the files of its home, to repeat its locks, and to give back what it has changed. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -17,6 +17,9 @@
 #include "migrate/guest/progress.h"
 #include "migrate/files/daemon/guest_home.h"
 #include "migrate/files/homefs/homefs.h"
+
+/* SAID: lines for its user. */
+typedef void (*guest_given)(void *ctx, int status, const char *said);
 
 struct errand {
 	char job[JOB_ID_MAX];
@@ -47,7 +50,7 @@ static void exited(void *ctx, int status, int sig)
 	errand_free(e);
 }
 
-/* FUSE: the descriptor of a view, or another one that the verb needs; or -1. */
+/* FUSE: the descriptor of its mount, or another one that the verb needs; or -1. */
 static int spawn(const struct guest *g, const char *verb, int fuse, guest_given done, void *ctx)
 {
 	const struct service_conf *conf = &g->svc->conf;
@@ -71,50 +74,25 @@ static int spawn(const struct guest *g, const char *verb, int fuse, guest_given 
 	return r < 0 ? r : 0;
 }
 
-static int mount_fuse(const struct guest *g, const char *verb, const char *source, unsigned attrs, bool checks_modes)
-{
-	_cleanup_close_ int fuse = open("/dev/fuse", O_RDWR | O_NONBLOCK | O_CLOEXEC), view = -1;
-	char options[128];
-	int r;
-
-	if (fuse < 0)
-		return -errno;
-	snprintf(options, sizeof(options), "source=%s,rootmode=40000,allow_other%s", source, checks_modes ? ",default_permissions" : "");
-	view = detached_mount_fuse(fuse, options, attrs | MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV);
-	r = view < 0 ? view : spawn(g, verb, fuse, NULL, NULL);
-	return r ? r : TAKE_FD(view);
-}
-
-/* The overlay above it checks the rights of the job's processes, and home those of its user. */
-int guest_view_home(const struct guest *g)
-{
-	return mount_fuse(g, "view", "cfs-home", MOUNT_ATTR_RDONLY, false);
-}
-
 /* Home checks the rights of the job's user. Root's children may be other users, whom this node's kernel must check. */
 int guest_mount_home(const struct guest *g, uint32_t uid)
 {
-	return homefs_store(g->layers, HOMEFS_JOB, g->job.id, strlen(g->job.id)) ?: mount_fuse(g, "files", HOMEFS_SOURCE, 0, uid == 0);
+	_cleanup_close_ int fuse = open("/dev/fuse", O_RDWR | O_NONBLOCK | O_CLOEXEC), view = -1;
+	int r = fuse < 0 ? -errno : homefs_store(g->layers, HOMEFS_JOB, g->job.id, strlen(g->job.id));
+	char options[128];
+
+	if (r)
+		return r;
+	snprintf(options, sizeof(options), "source=" HOMEFS_SOURCE ",rootmode=40000,allow_other%s", uid ? "" : ",default_permissions");
+	view = detached_mount_fuse(fuse, options, MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV);
+	r = view < 0 ? view : spawn(g, "files", fuse, NULL, NULL);
+	return r ? r : TAKE_FD(view);
 }
 
 /* A job that is back on the node of its files has no base. */
 static bool has_home(const struct guest *g)
 {
 	return homefs_has(g->layers, PRIVATE_BASE);
-}
-
-static bool has_overlays(const struct guest *g)
-{
-	return has_home(g) && !homefs_has(g->layers, HOMEFS_DIRS);
-}
-
-void guest_continue_logs(const struct guest *g)
-{
-	int r = !has_overlays(g) ? 0 : spawn(g, "logs", -1, NULL, NULL);
-
-	if (r)
-		log_warn("migrate", "the log files of job %s are not updated on its home node until it ends: cannot start "
-			 "cfs-home: %s", g->job.id, strerror(-r));
 }
 
 void guest_mirror_locks(const struct guest *g)
@@ -150,10 +128,11 @@ bool guest_awaits_home(const struct guest *g, struct move_progress *ret)
 	return true;
 }
 
-void guest_give_back(const struct guest *g, bool is_end, guest_given done, void *ctx)
+/* DONE (may be NULL) is called once, perhaps before return. */
+static void give_back(const struct guest *g, guest_given done, void *ctx)
 {
 	bool gives = has_home(g);
-	int r = !gives ? 0 : spawn(g, is_end ? "end" : "return", -1, done, ctx);
+	int r = !gives ? 0 : spawn(g, "end", -1, done, ctx);
 
 	if (r)
 		log_error("migrate", "the private files of job %s are not copied back to its home node: cannot start cfs-home: %s",
@@ -164,7 +143,7 @@ void guest_give_back(const struct guest *g, bool is_end, guest_given done, void 
 
 void guest_give_back_at_end(const struct guest *g)
 {
-	guest_give_back(g, true, NULL, NULL);
+	give_back(g, NULL, NULL);
 }
 
 static void given(void *rq, int status, const char *said)
@@ -178,7 +157,7 @@ void guest_on_files(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 
 	(void)conn;
 	if (g)
-		guest_give_back(g, true, given, rq);
+		give_back(g, given, rq);
 	else
 		rpc_reply(rq, -ESRCH, NULL);
 }

@@ -11,14 +11,12 @@ struct move_progress;
 struct rpc_conn;
 struct rpc_req;
 
-/* A mount of its home's files that is nowhere yet, and is served for as long as it exists; or
- * -errno. */
-int guest_view_home(const struct guest *g);
-/* The same for home's data directories (migrate/files/homefs/homefs.h), which it uses as user UID.
+/*
+ * A mount of its home's data directories (migrate/files/homefs/homefs.h) for user UID, which is
+ * nowhere yet and is served for as long as it exists; or -errno.
  */
 int guest_mount_home(const struct guest *g, uint32_t uid);
-/* It has begun to run here (logs.h). */
-void guest_continue_logs(const struct guest *g);
+/* It has begun to run here. */
 void guest_mirror_locks(const struct guest *g);
 /*
  * The same for a copy that has not run yet. Returns a pipe that gives a byte if home has taken all
@@ -27,11 +25,7 @@ void guest_mirror_locks(const struct guest *g);
 int guest_mirror_locks_early(const struct guest *g);
 /* If it waits for its home node: fills RET and returns true. */
 bool guest_awaits_home(const struct guest *g, struct move_progress *ret);
-/* SAID: lines for its user. */
-typedef void (*guest_given)(void *ctx, int status, const char *said);
-/* What it has changed goes home; G need not live that long. DONE (may be NULL) is called once,
- * perhaps before return. */
-void guest_give_back(const struct guest *g, bool is_end, guest_given done, void *ctx);
+/* What it has changed in its copies goes home; G need not live that long. */
 void guest_give_back_at_end(const struct guest *g);
 /* The handler of job_files; CTX is the service. */
 void guest_on_files(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg);

@@ -91,9 +91,7 @@ static void ask(struct visitor *v, struct rpc_req *rq, enum msg_type type, const
 
 static void on_open(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
-	const char *within = ((const struct msg_home_open_req *)msg)->origin.within;
 	struct service *svc = ctx;
-	const struct guest *g = guest_by_id(svc, within);
 	struct visitor *v = calloc(1, sizeof(*v));
 	int r = !v ? -ENOMEM : visitor_of(svc, conn) ? -EINVAL : worker_new(svc->loop, &v->worker);
 
@@ -105,7 +103,7 @@ static void on_open(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 	v->conn = conn;
 	v->state_dir = svc->conf.state_dir;
 	v->uid = ((const struct msg_home_open_req *)msg)->origin.uid;
-	v->home = (struct home){ .root = g ? private_root(g->job.root) : *within ? -ESRCH : private_root(getpid()), .spool = SPOOL_NONE };
+	v->home = (struct home){ .root = private_root(getpid()), .spool = SPOOL_NONE };
 	wire_writer_init(&v->home.data);
 	LL_PREPEND(svc->visitors, v);
 	ask(v, rq, MSG_home_open, msg);
@@ -171,8 +169,8 @@ void home_stop(struct service *svc)
 }
 
 #define QUESTIONS(X)                                                                    \
-	X(home_look) X(home_list) X(home_read) X(home_write) X(home_put) X(home_append) \
-	X(home_lock) X(home_lock_range) X(home_unlock) X(home_create) X(home_file)
+	X(home_look) X(home_list) X(home_read) X(home_write) X(home_put)                \
+	X(home_lock) X(home_lock_range) X(home_unlock) X(home_file)
 #define HANDLER(name)                                                                                \
 	static void on_##name(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg) \
 	{                                                                                            \

@@ -233,15 +233,13 @@ static int survey_fd(void *ctx, const struct held *fd)
 		return note_directory(v, fd);
 	if (!kinds)
 		return 0;
-	/* Shared locks can also overlap, as they must with older nodes or for a part of a job. */
+	/* Shared locks can also overlap, as they must for a part of a job. */
 	if (kinds == PASS_SHARED && fd->dev == v->devs.homefs) {
 		if (v->move && v->s->whole)
 			offer_at_home(v, fd);
 		return 0;
 	}
-	if (kinds & PASS_EXCLUSIVE && !transfer_is_at_target(v->s, TRANSFER_locks))
-		obstacle = "the target's CFS is too old to take this lock over";
-	else if (fd->dev == v->devs.homefs)
+	if (fd->dev == v->devs.homefs)
 		obstacle = offer_at_home(v, fd);
 	else if (needs_gate && is_standard_stream(v->s, fd))
 		obstacle = "a record lock on a standard stream cannot move";

@@ -8,7 +8,6 @@
 #include "common/cleanup.h"
 #include "migrate/files/homefs/homefs.h"
 #include "migrate/files/daemon/dirs.h"
-#include "migrate/job/file_report.h"
 #include "migrate/move/source_state.h"
 #include "migrate/move/supervisor.h"
 
@@ -54,11 +53,10 @@ static int classify(struct source *s, int layers)
 	int r;
 
 	d->layers = layers;
-	if (has_base && !homefs_has(layers, HOMEFS_DIRS)) {
-		s->as_copies = true;
-		return 0;
-	}
-	d->within[0] = 0;
+	if (has_base && !homefs_has(layers, HOMEFS_DIRS))
+		source_fail(s, -EOPNOTSUPP,
+			    "an older version of CFS has restarted the job on copies of its local "
+			    "files: let it finish, or end it and restart its checkpoint");
 	if (!has_base) {
 		cleanup_close_p(&d->own_layers);
 		d->own_layers = -1;
@@ -80,16 +78,25 @@ static void got_layers(void *ctx, int status, const struct job_packet *rep, int 
 	source_stage_release(s);
 }
 
-/* A job that was restarted with overlays keeps them. */
 static void supervisor_answered(void *ctx, int status, const struct job_packet *rep, int fd)
 {
 	struct source *s = ctx;
 
 	(void)rep, (void)fd;
 	s->is_supervised = !status;
-	s->saves_local = !status && s->svc->config->level >= FILE_REPORT_LOCAL_LEVEL &&
-			 !homefs_has(source_dirs_of(s)->own_layers, PRIVATE_BASE);
 	source_stage_release(s);
+}
+
+static uint64_t age_of(const struct source *s)
+{
+	const struct tree_proc *first = s->tree.procs;
+	const struct job_times *times = s->p.guest ? &s->p.guest->job.times : NULL;
+	uint64_t age_ns = proc_age_ns(first->start);
+
+	for (size_t i = 0; times && i < times->nr; i++)
+		if (!times->v[i].task.is_thread && times->v[i].task.id == first->pid && times->v[i].task.start_ticks == first->start)
+			age_ns += (first->start - (uint64_t)times->v[i].birth_ticks) * DIRS_TICK_NS;
+	return age_ns;
 }
 
 void source_dirs_check(struct source *s)
@@ -102,9 +109,10 @@ void source_dirs_check(struct source *s)
 		return;
 	st->dirs.layers = st->dirs.own_layers = st->dirs.base_lock = -1;
 	st->dirs.home = s->svc->conf.node_id;
+	st->dirs.began_ns = nsec_now() - age_of(s);
 	/* For the second plan, which a worker makes while the guest may end. */
 	s->conf = source_plan_conf(&s->svc->conf, s->p.kind, &place, &s->tree, s->pipes);
-	s->as_copies = !transfer_is_at_target(s, TRANSFER_dirs);
+	s->as_copies = s->p.kind != SOURCE_MOVE;
 	if (s->whole)
 		st->dirs.own_layers = fcntl(g->layers, F_DUPFD_CLOEXEC, 0);
 	if (s->whole && s->p.kind == SOURCE_CHECKPOINT) {
@@ -116,8 +124,6 @@ void source_dirs_check(struct source *s)
 	if (s->whole && st->dirs.own_layers < 0)
 		source_fail(s, -errno, "cannot read the private files of the process: %s",
 			    strerror(errno));
-	if (!s->whole)
-		memcpy(st->dirs.within, g->job.id, sizeof(st->dirs.within));
 	source_stage_hold(s);
 	guest_ask(g, JOB_LAYERS, NULL, -1, got_layers, s);
 }
@@ -228,6 +234,7 @@ void source_dirs_release(struct source *s)
 	cleanup_close_p(&state_of(s)->dirs.layers);
 	cleanup_close_p(&state_of(s)->dirs.own_layers);
 	cleanup_close_p(&state_of(s)->dirs.base_lock);
+	wire_writer_release(&state_of(s)->dirs.written);
 	free(state_of(s));
 }
 
@@ -245,12 +252,8 @@ void source_dirs_depends(struct service *svc, const struct source_params *p,
 		return;
 	if (homefs_has(layers, HOMEFS_DIRS))
 		data_dirs_load(layers, &list);
-	else if (homefs_has(layers, PRIVATE_BASE))
-		data_dirs_add(&list, DATA_DIR, "tmp");
 	else
 		plan_data_dirs(tree, &list);
 	DATA_DIRS_FOREACH(&list, DATA_DIR, path)
 		depends_add(p->depends, "directory", home, "/%s", path);
-	if (homefs_has(layers, PRIVATE_BASE) && !homefs_has(layers, HOMEFS_DIRS))
-		depends_add(p->depends, "overlay", home, "/tmp");
 }

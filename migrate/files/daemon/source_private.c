@@ -2,7 +2,7 @@
 /*
  * Which private files go along (private.h). What the tree writes to must. As far as there is room, so does what it only reads, and what its
  * users have made beside that since it began, as gcc's output for the assembler: then it needs its home for neither. From the second move on
- * there is nothing to guess: all of its layers go along, whatever their size, as its other memory does.
+ * there is nothing to guess: all of its /dev/shm goes along, whatever their size, as its other memory does.
  *
  * Of the files in data directories (dirs.h) only the names go along. The target copies them when the tree runs again.
  */
@@ -15,25 +15,18 @@
 
 #include "common/cleanup.h"
 #include "common/escape.h"
-#include "common/file.h"
 #include "common/nsec.h"
 #include "common/text_file.h"
 #include "migrate/files/homefs/homefs.h"
 #include "migrate/files/watch/watches.h"
 #include "migrate/files/daemon/dirs.h"
-#include "migrate/files/overlay/logs.h"
-#include "migrate/files/stale_copies.h"
-#include "migrate/move/written.h"
 #include "migrate/process/held_locks.h"
 #include "migrate/process/rights.h"
-#include "migrate/move/load.h"
 #include "migrate/move/source_state.h"
 
 #define SLACK_NS 30000000u /* Processes and files are dated by clocks that tick. */
-#define TICK_NS ((uint64_t)NSEC_PER_SEC / (uint64_t)sysconf(_SC_CLK_TCK))
 #define FILE_COST 4096u	   /* An empty file takes time, too. */
 #define SAVED_MAX (UINT64_C(1) << 30)
-#define REMAP "link_remap." /* CRIU gives such a name to an open file that has lost its own and has another. */
 
 struct choice {
 	struct source *s;
@@ -47,12 +40,9 @@ struct choice {
 	struct private_file *wanted; /* what the target copies from home */
 	struct private_file *places; /* the directories that it holds, or has a file in */
 	struct private_file *unclaimed; /* of `files`: see PRIVATE_UNCLAIMED */
-	char *written; /* of written_load(); NULL: the dates must tell what it has made */
-	size_t written_len;
 	uint64_t bytes, max;
 	char left_out[DIRS_WARNING_MAX]; /* what a checkpoint says of a new file that did not fit */
 	bool is_first; /* round: what must go along */
-	bool needs_all; /* that it has made, because it goes on without this node */
 	bool has_all;  /* of the directory at hand */
 };
 
@@ -63,7 +53,6 @@ static void choice_release(struct choice *c)
 	private_clear(&c->wanted);
 	private_clear(&c->places);
 	private_clear(&c->unclaimed);
-	free(c->written);
 	cleanup_close_p(&c->root);
 }
 
@@ -147,42 +136,36 @@ static bool is_born(const struct choice *c, int dir, const char *name)
 	if (statx(dir, name, AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT | AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_BTIME | STATX_UID, &st) ||
 	    st.stx_attributes & STATX_ATTR_MOUNT_ROOT || !source_files_is_user(c->s, st.stx_uid))
 		return false;
-	return !strncmp(name, REMAP, strlen(REMAP)) ||
+	return !strncmp(name, PRIVATE_REMAP, strlen(PRIVATE_REMAP)) ||
 	       (st.stx_mask & STATX_BTIME && nsec_of((struct timespec){ st.stx_btime.tv_sec, st.stx_btime.tv_nsec }) >= c->since);
 }
 
-static bool may_have_made(const struct choice *c, const char *name, const char *path)
+/* A restart has brought it back, and the tree has read it since. */
+static bool is_claimed(const struct choice *c, const struct wire_pfile *f)
 {
-	for (size_t at = 0; at < c->written_len; at += strlen(c->written + at) + 1)
-		if (c->written[at] && (path_is_within(c->written + at + 1, path) || path_is_within(path, c->written + at + 1)))
-			return true;
-	return !c->written || !strncmp(name, REMAP, strlen(REMAP));
+	return f->btime > f->mtime && private_was_read(c->root, f->path);
 }
 
 static int choose_if_born(void *ctx, int dir, const char *name, const char *path)
 {
 	struct choice *c = ctx;
-	const bool is_unwatched = c->s->p.kind == SOURCE_CHECKPOINT && !c->needs_all;
 	struct private_version v;
 
 	if (is_chosen(c, path))
 		return 0;
-	if (is_born(c, dir, name) && may_have_made(c, name, path) && !private_stat(dir, name, path, &v) &&
+	if (is_born(c, dir, name) && !private_stat(dir, name, path, &v) &&
 	    (S_ISREG(v.f.mode) || S_ISDIR(v.f.mode) || S_ISLNK(v.f.mode) || S_ISFIFO(v.f.mode))) {
 		if (c->bytes + cost_of(&v.f) <= c->max)
-			return choose(c, path) ?: is_unwatched ? private_set(&c->unclaimed, &v.f) : 0;
+			return choose(c, path) ?: c->s->as_copies && !is_claimed(c, &v.f) ? private_set(&c->unclaimed, &v.f) : 0;
 		format_line(c->left_out, sizeof(c->left_out),
 			    "the checkpoint lacks /%.400s, because it holds at most %u MB of local files: keep large files in /cluster", path,
 			    (unsigned)(c->max >> 20));
-		if (c->needs_all)
-			reasons_add(c->reasons, "local-file /%s: together with the other private files it is more than %u MB: put it on /cluster",
-				    path, (unsigned)(c->max >> 20));
 	}
 	c->has_all = false;
 	return 0;
 }
 
-/* Home's files are to be seen in PATH, so also in all above it. */
+/* PATH has files that do not go along, and so have all directories above it. */
 static void keep_open(struct choice *c, const char *path)
 {
 	char above[PATH_MAX];
@@ -198,9 +181,9 @@ static bool is_worth_search(const struct choice *c, int at, const char *path)
 }
 
 /*
- * Only directories that go along are looked into, the new ones among them, too. One that goes along with all that is in it is closed to home's
- * files, as if the job had made it there: an overlay cannot rename the others. One that may be a moment older than the tree stays open, for
- * whoever made it for the job is likely to put more there.
+ * Only directories that go along are looked into, the new ones among them, too. One that goes along with all that is in it is `opaque`:
+ * the target knows all its names, as if the job had made it there. One that may be a moment older than the tree is not, for whoever made it for
+ * the job is likely to put more there.
  */
 static int choose_born(struct choice *c)
 {
@@ -218,7 +201,7 @@ static int choose_born(struct choice *c)
 			keep_open(c, e->f.path);
 			continue;
 		}
-		c->has_all = is_born(c, at, "") && e->f.btime >= c->since + SLACK_NS + TICK_NS;
+		c->has_all = is_born(c, at, "") && e->f.btime >= c->since + SLACK_NS + DIRS_TICK_NS;
 		e->f.opaque = c->has_all;
 		r = e->f.ctime >= c->since && is_worth_search(c, at, e->f.path) ? private_each(c->root, e->f.path, choose_if_born, c) : 0;
 		if (r == -ENOMEM)
@@ -254,7 +237,7 @@ static void check_rights(struct choice *c, int root, struct private_file *files)
 	}
 }
 
-/* While home answers, a job that uses its data directories has nothing of its own but /dev/shm. An overlay can have private directories only. */
+/* While home answers, a job that uses its data directories has nothing of its own but /dev/shm. A checkpoint has private directories only. */
 static bool is_own(const struct choice *c, const char *path)
 {
 	int dir = private_dir_of(path);
@@ -307,28 +290,25 @@ static int part_wanted(struct choice *c)
 static int choose_all(struct choice *c, struct source *s, struct reasons *reasons)
 {
 	struct source_dirs *dirs = source_dirs_of(s);
-	bool has_layers = dirs->own_layers >= 0, begins_overlay = dirs->job && s->as_copies;
+	bool has_layers = dirs->own_layers >= 0;
 	int r;
 
 	*c = (struct choice){
-		.s = s, .dirs = dirs, .reasons = reasons, .root = private_root(s->p.root), .since = nsec_now() - proc_age_ns(s->tree.procs[0].start) - SLACK_NS, .max = s->p.kind == SOURCE_CHECKPOINT ? SAVED_MAX : PRIVATE_MAX
+		.s = s, .dirs = dirs, .reasons = reasons, .root = private_root(s->p.root), .since = dirs->began_ns - SLACK_NS, .max = s->p.kind == SOURCE_CHECKPOINT ? SAVED_MAX : PRIVATE_MAX
 	};
-	if (s->p.kind == SOURCE_CHECKPOINT && *s->images_path)
-		c->needs_all = !written_load(s->images_path, &c->written, &c->written_len) || s->p.save_ends ||
-			       (s->p.guest && s->p.guest->caller.pid);
 	source_devs(s, s->as_copies, &c->devs);
 	r = c->root < 0 ? c->root : rights_of_user(s->p.root, &c->user);
 	/* It may have begun a program that made it root since its user asked, and its children would have root's rights at home. */
 	if (!r && !has_layers && s->p.uid && s->p.uid != c->user.uid)
 		r = -EPERM;
-	if (s->saves_local)
+	if (s->is_supervised)
 		return r;
 	if (!r && has_layers)
 		r = private_read_layers(dirs->own_layers, &c->layers);
 	r = r ? r : keep_own(c, &c->layers);
 	for (int i = 0; i < PRIVATE_DIRS && !r; i++)
 		r = c->devs.own[i] ? choose(c, private_dirs[i]) : 0;
-	if (!r && (!has_layers || s->p.kind == SOURCE_CHECKPOINT || begins_overlay))
+	if (!r && (!has_layers || s->as_copies))
 		r = choose_all_held(c, true);
 	if (!r && c->bytes > c->max)
 		reasons_add(reasons, "local-file /%s: together with the other private files it is more than %u MB: put it on "
@@ -336,7 +316,7 @@ static int choose_all(struct choice *c, struct source *s, struct reasons *reason
 			    largest_of(c->files)->path, (unsigned)(c->max >> 20));
 	if (!r && !s->as_copies && !dirs->job)
 		r = choose(c, private_dirs[PRIVATE_TMP]);
-	if (!r && (!has_layers || begins_overlay) && !(r = choose_all_held(c, false)))
+	if (!r && (!has_layers || s->as_copies) && !(r = choose_all_held(c, false)))
 		r = choose_born(c);
 	if (!r && dirs->job)
 		r = choose_wanted(c);
@@ -484,27 +464,6 @@ static int plan_as_copies(struct source *s, const struct plan_devs *devs, struct
 	return r;
 }
 
-static int drop_log(void *files, const struct held *h)
-{
-	return log_use_of(h) == LOG_NONE ? 0 : private_set(files, &(struct wire_pfile){ .path = h->link + 1, .link = "" });
-}
-
-/* A restart does not keep logs up to date. */
-static int describe_copies(struct choice *c, char ret_text[DIRS_WARNING_MAX])
-{
-	_cleanup_files_ struct private_file *all = NULL;
-	int r = 0;
-
-	PRIVATE_FOREACH(c->layers, e)
-		r = r ? r : private_set(&all, &e->f);
-	PRIVATE_FOREACH(c->files, e)
-		r = r ? r : private_set(&all, &e->f);
-	for (size_t i = 0; i < c->s->tree.nr && c->s->p.kind == SOURCE_MOVE && !r; i++)
-		r = held_fds(c->s->tree.procs[i].pid, drop_log, &all);
-	stale_copies_describe(all, ret_text, DIRS_WARNING_MAX);
-	return r;
-}
-
 void source_private_check(struct source *s, struct reasons *reasons)
 {
 	struct source_dirs *dirs = source_dirs_of(s);
@@ -517,14 +476,8 @@ void source_private_check(struct source *s, struct reasons *reasons)
 	r = choose_all(&c, s, reasons);
 	if (!r && !s->as_copies)
 		r = check_data_dirs(&c);
-	else if (!r && !c.devs.has_moved)
+	else if (!r)
 		r = plan_as_copies(s, &c.devs, reasons);
-	if (!r && s->as_copies && s->p.kind == SOURCE_MOVE) {
-		char text[DIRS_WARNING_MAX];
-
-		r = describe_copies(&c, text);
-		source_keep_warning(s, TRANSFER_dirs, text);
-	}
 	if (r)
 		reasons_add(reasons, "unknown: the private files of the process cannot be read: %s", strerror(-r));
 	choice_release(&c);
@@ -533,46 +486,31 @@ void source_private_check(struct source *s, struct reasons *reasons)
 /* At its first move a job gets its origin. Later ones pass its base on. */
 static int write_base(const struct choice *c, int images)
 {
-	const struct source *s = c->s;
 	_cleanup_base_ struct private_base base = {
-		.fd = -1, .origin = { .node = c->dirs->home, .within = c->dirs->within, .uid = c->user.uid, .gid = c->user.gid, .groups = c->user.groups }
+		.fd = -1, .origin = { .node = c->dirs->home, .within = "", .uid = c->user.uid, .gid = c->user.gid, .groups = c->user.groups }
 	};
 	int r = c->dirs->own_layers < 0 ? 0 : private_base_open(c->dirs->own_layers, &base);
 
 	r = r ? r : keep_own(c, &base.files);
 	PRIVATE_FOREACH(c->files, e)
 		r = r ? r : private_set(&base.files, &e->f);
-	/* The times of access do not move along. */
 	PRIVATE_FOREACH(base.files, e)
-		if (e->f.opaque & PRIVATE_UNCLAIMED && private_was_read(c->dirs->own_layers, e->f.path))
-			e->f.opaque ^= PRIVATE_UNCLAIMED;
-	/* The original of a saved process goes on with its logs, and the copy would say it all again. */
-	PRIVATE_FOREACH(s->p.kind == SOURCE_CHECKPOINT ? base.files : NULL, e) {
-		e->f.is_log = false;
 		if (private_find(c->unclaimed, e->f.path))
 			e->f.opaque |= PRIVATE_UNCLAIMED;
-	}
 	return r ? r : private_base_write(images, &base.origin, base.files);
 }
 
-/* A log is one from the moment it is packed, so others may go on writing to home's while the process is on its way. */
-static int mark_log(void *ctx, const struct held *h)
+/* By the inode, because the tree may have it under a name that is gone. */
+static int note_written(void *ctx, const struct held *h)
 {
 	struct choice *c = ctx;
-	struct wire_pfile *f = log_use_of(h) == LOG_WRITTEN ? private_find(c->files, h->link + 1) : NULL;
 
-	if (f && f->nlink == 1)
-		f->is_log = true;
-	return 0;
-}
-
-static int save_warning(struct choice *c)
-{
-	char text[DIRS_WARNING_MAX];
-	int r = describe_copies(c, text);
-
-	source_keep_warning(c->s, TRANSFER_dirs, c->left_out);
-	return r ? r : file_replace(c->s->images_path, SAVED_COPIES, text, strlen(text), 0600);
+	if (!S_ISREG(h->mode) || (h->flags & O_ACCMODE) == O_RDONLY || (h->kind == HELD_MAP && !h->shared) || !plan_is_private(&c->devs, h))
+		return 0;
+	PRIVATE_FOREACH(c->files, e)
+		if (e->f.ino == h->ino && private_dir_of(e->f.path) == private_dir_of(h->link + 1))
+			wire_put_bytes(&c->dirs->written, e->f.path, strlen(e->f.path) + 1);
+	return c->dirs->written.err;
 }
 
 static int pack(struct choice *c)
@@ -581,8 +519,8 @@ static int pack(struct choice *c)
 	_cleanup_close_ int archive = images < 0 ? -1 : openat(images, PRIVATE_ARCHIVE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	int r = archive < 0 ? -errno : 0;
 
-	if (!r && c->s->p.kind == SOURCE_CHECKPOINT)
-		r = save_warning(c);
+	if (c->s->as_copies)
+		source_keep_warning(c->s, TRANSFER_dirs, c->left_out);
 	private_sort(&c->layers);
 	private_sort(&c->files);
 	r = r ? r : private_pack(c->dirs->own_layers, c->layers, archive);
@@ -591,8 +529,10 @@ static int pack(struct choice *c)
 	PRIVATE_FOREACH(c->files, e)
 		if (!e->f.mark)
 			e->f.mode = 0;
-	for (size_t i = 0; i < c->s->tree.nr && !r; i++)
-		r = held_fds(c->s->tree.procs[i].pid, mark_log, c);
+	PRIVATE_FOREACH(c->s->as_copies ? c->files : NULL, e)
+		c->dirs->has_saved |= S_ISREG(e->f.mode);
+	for (size_t i = 0; i < c->s->tree.nr && !r && c->dirs->has_saved; i++)
+		r = held_all(c->s->tree.procs[i].pid, note_written, c);
 	if (!r && !c->s->as_copies)
 		r = homefs_store_wanted(images, &c->wanted);
 	return r ? r : write_base(c, images);

@@ -9,19 +9,16 @@
 
 #include "common/cleanup.h"
 #include "common/escape.h"
-#include "common/text_file.h"
 #include "migrate/files/daemon/guest_home.h"
+#include "migrate/files/daemon/watch_writers.h"
 #include "migrate/files/homefs/homefs.h"
 #include "migrate/files/daemon/dirs.h"
-#include "migrate/job/file_report.h"
 #include "migrate/move/supervisor.h"
 #include "migrate/move/target_state.h"
 #include "migrate/plan/plan.h"
 
-enum target_dirs_mode { DIRS_AS_COPIES, DIRS_FROM_HOME, DIRS_AT_HOME };
-
 struct state {
-	enum target_dirs_mode mode;
+	bool is_away;
 	struct rpc_req *rq;
 	const struct msg_move_dirs_req *req; /* lives until the answer */
 	struct data_dirs list;
@@ -32,11 +29,6 @@ struct state {
 static struct state *state_of(const struct target *t)
 {
 	return t->transfers.state[TRANSFER_dirs];
-}
-
-static enum target_dirs_mode mode_of(const struct target *t)
-{
-	return state_of(t) ? state_of(t)->mode : DIRS_AS_COPIES;
 }
 
 /* ---- which directories ---- */
@@ -148,7 +140,7 @@ static int mount_dirs(struct target *t, int layers)
 		return -ECANCELED;
 	}
 	t->guest->layers = layers;
-	if (st->mode == DIRS_FROM_HOME) {
+	if (st->is_away) {
 		int r = fill_layers(st, layers);
 
 		fs = r ? r : guest_mount_home(t->guest, st->req->origin.uid);
@@ -186,8 +178,8 @@ static void on_dirs(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 		answer(rq, r);
 		return;
 	}
-	st->mode = req->origin.node == t->svc->conf.node_id ? DIRS_AT_HOME : DIRS_FROM_HOME;
-	if (st->mode == DIRS_FROM_HOME && find_missing(&st->list)) {
+	st->is_away = req->origin.node != t->svc->conf.node_id;
+	if (st->is_away && find_missing(&st->list)) {
 		format_line(
 			reason, sizeof(reason),
 			"missing-directory /%.600s: it is no directory on the target: create it "
@@ -206,6 +198,7 @@ void target_dirs_handlers(struct service *svc)
 {
 	rpc_handle(svc->rpc, MSG_move_dirs, on_dirs, svc);
 	rpc_handle(svc->rpc, MSG_job_files, guest_on_files, svc);
+	rpc_handle(svc->rpc, MSG_watch_writers, watch_writers_serve, svc);
 }
 
 /* ---- the files among the images ---- */
@@ -218,53 +211,24 @@ static int keep_wanted(int images, int layers)
 	return len < 0 ? (int)len : homefs_store(layers, HOMEFS_WANTED, wanted, (size_t)len);
 }
 
-/* The job's supervisor has put them into this node's own directories. */
-static bool has_files_in_place(const struct target *t)
-{
-	return !access(PATH_JOIN(t->images_path, FILE_REPORT_LOCAL), F_OK);
-}
-
 int target_dirs_unpack(struct target *t, int images, int layers)
 {
 	_cleanup_close_ int archive = openat(images, PRIVATE_ARCHIVE, O_RDONLY | O_CLOEXEC);
 	_cleanup_base_ struct private_base base = { .fd = -1 };
 	int r = archive < 0 ? -errno : private_base_open(images, &base);
 
-	if (has_files_in_place(t))
+	if (r || !state_of(t) || !state_of(t)->is_away)
 		return r;
-	if (!r && mode_of(t) != DIRS_AT_HOME)
-		r = private_base_write(layers, &base.origin, base.files);
-	if (!r && mode_of(t) == DIRS_FROM_HOME)
-		r = keep_wanted(images, layers);
-	t->returns = mode_of(t) == DIRS_AS_COPIES && t->moves > 1 &&
-		     base.origin.node == t->svc->conf.node_id;
-	return r ? r : private_unpack(layers, archive, 07777);
+	return private_base_write(layers, &base.origin, base.files) ?:
+	       keep_wanted(images, layers)			    ?:
+								      private_unpack(layers, archive, 07777);
 }
 
-static void overlay_mounted(void *t, int status, const struct job_packet *rep, int fd)
+void target_dirs_check(struct target *t)
 {
-	(void)rep, (void)fd;
-	if (status)
-		target_fail(t, "cannot set up the job's private files: %s", strerror(-status));
-	target_stage_release(t);
-}
-
-void target_dirs_mount_overlay(struct target *t)
-{
-	_cleanup_close_ int view = -1;
-
-	if (mode_of(t) != DIRS_AS_COPIES)
-		return;
-	target_stage_hold(t);
-	if (has_files_in_place(t)) {
-		guest_ask(t->guest, JOB_DIRS, NULL, -1, overlay_mounted, t);
-		return;
-	}
-	view = guest_view_home(t->guest);
-	if (view < 0)
-		overlay_mounted(t, view, NULL, -1);
-	else
-		guest_ask(t->guest, JOB_SHOW, NULL, view, overlay_mounted, t);
+	if (!state_of(t))
+		target_fail(t, "the other node's version of CFS would run the job on copies of its "
+			       "local files: upgrade that node, or leave the job there");
 }
 
 /* ---- the job runs ---- */
@@ -287,19 +251,6 @@ void target_dirs_resume(struct target *t)
 	guest_ask(t->guest, JOB_PAIR_GET, NULL, -1, watch_begun, t);
 }
 
-/* What did not go home is tried again at the job's end. */
-static void settled(void *ctx, int status, const char *said)
-{
-	struct target *t = ctx;
-
-	(void)status, (void)said;
-	if (t->guest) {
-		guest_continue_logs(t->guest);
-		guest_mirror_locks(t->guest);
-	}
-	target_stage_release(t);
-}
-
 /* [worker] */
 static void wait_for_copies(uv_work_t *work)
 {
@@ -308,24 +259,29 @@ static void wait_for_copies(uv_work_t *work)
 
 static void copied(uv_work_t *work, int status)
 {
-	settled(work->data, status, "");
+	struct target *t = work->data;
+
+	(void)status;
+	if (t->guest)
+		guest_mirror_locks(t->guest);
+	target_stage_release(t);
 }
 
-/* The move ends when the job could lose its home node, or has given its copies back to it. */
+/* The move ends when the job could lose its home node. */
 void target_dirs_settle(struct target *t)
 {
 	struct state *st = state_of(t);
 
-	target_stage_hold(t);
-	if (t->returns) {
-		guest_give_back(t->guest, false, settled, t);
-	} else if (mode_of(t) == DIRS_FROM_HOME) {
-		st->job = t->guest->job.root;
-		st->work.data = t;
-		uv_queue_work(t->svc->loop, &st->work, wait_for_copies, copied);
-	} else {
-		settled(t, 0, "");
+	if (!t->guest)
+		return;
+	if (!st || !st->is_away) {
+		guest_mirror_locks(t->guest);
+		return;
 	}
+	target_stage_hold(t);
+	st->job = t->guest->job.root;
+	st->work.data = t;
+	uv_queue_work(t->svc->loop, &st->work, wait_for_copies, copied);
 }
 
 void target_dirs_release(struct target *t)

@@ -41,11 +41,6 @@ static bool returns(const struct source *s)
 	return source_dirs_of(s)->job && source_dirs_of(s)->home == s->p.target;
 }
 
-static bool is_forwarded(const struct source *s)
-{
-	return !s->as_copies && transfer_is_at_target(s, TRANSFER_watches);
-}
-
 static void begin(struct source *s)
 {
 	struct leaving *l = source_state_new(s, TRANSFER_watches, sizeof(*l));
@@ -54,13 +49,12 @@ static void begin(struct source *s)
 		l->status = -EAGAIN;
 }
 
-/* The plan has assumed that the target forwards events. A job must be able to return in any case.
- */
+/* The first plan has assumed a move, whose target forwards events. */
 static void check_target(struct source *s, struct reasons *reasons)
 {
 	struct plan_devs devs;
 
-	if (is_forwarded(s) || returns(s))
+	if (!s->as_copies)
 		return;
 	plan_devs_of_tree(&s->tree, s->svc->conf.cfs_type, false, &devs);
 	plan_watches_check(&devs, &s->tree, false, reasons);
@@ -227,7 +221,7 @@ static void check_files(struct source *s, struct reasons *reasons)
 	_cleanup_watches_ struct watches list = { 0 };
 
 	check_target(s, reasons);
-	if (is_forwarded(s) && (watches_list(&s->tree, &list) || list.nr_instances))
+	if (!s->as_copies && (watches_list(&s->tree, &list) || list.nr_instances))
 		source_dirs_of(s)->cut_watches = cut;
 }
 
@@ -264,7 +258,7 @@ static void pack_files(struct source *s, struct reasons *reasons)
 	int r = 0;
 
 	check_target(s, reasons);
-	if (!is_forwarded(s))
+	if (s->as_copies)
 		return;
 	if (l->is_cut) {
 		r = returns(s) ? watches_image_replace(s->images_path, &l->list) : 0;

@@ -1,7 +1,45 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Home's answers to a job that left (home.h), with the rights of the calling thread. */
+#include <errno.h>
+#include <fcntl.h>
+
 #include "common/cleanup.h"
-#include "migrate/files/overlay/home_view.h"
+#include "migrate/files/home.h"
+
+/* ---- A job that 0.4.0 has restarted reads home's files with these, and outlives an upgrade. ---- */
+
+static int look(struct home *h, const struct msg_home_look_req *req)
+{
+	struct private_version v;
+
+	return private_look(h->root, req->path, &v) ?: wire_put_pfile(&h->data, &v.f);
+}
+
+static int list(struct home *h, const struct msg_home_list_req *req)
+{
+	const int fd = private_open(h->root, req->path, O_RDONLY | O_DIRECTORY);
+
+	return fd < 0 ? fd : private_list(fd, req->off, HOME_PIECE_MAX, &h->data);
+}
+
+static int read_piece(struct home *h, const struct msg_home_read_req *req)
+{
+	_cleanup_close_ int at = private_open(h->root, req->path, O_PATH);
+	_cleanup_close_ int fd = private_reopen(at, O_RDONLY);
+	struct private_version v;
+	const int r = fd < 0 ? fd : private_stat(fd, "", req->path, &v);
+	ssize_t n;
+
+	if (r || v.f.ino != req->ino)
+		return r && r != -ENOENT ? r : -ESTALE;
+	if (req->len > HOME_PIECE_MAX || !wire_reserve(&h->data, req->len))
+		return -EMSGSIZE;
+	n = pread(fd, h->data.buf, req->len, (off_t)req->off);
+	h->data.len = n > 0 ? (size_t)n : 0;
+	return n < 0 ? -errno : 0;
+}
+
+/* ---- all jobs ---- */
 
 static int lock_from_start(struct home *h, const struct msg_home_lock_req *req)
 {
@@ -18,8 +56,12 @@ static int dispatch(struct home *h, enum msg_type type, const void *req)
 		return put_back_write(h->root, &h->spool, req);
 	case MSG_home_put:
 		return put_back(h->root, &h->spool, req, &h->data);
-	case MSG_home_create:
-		return home_locks_create(h->root, req, &h->data);
+	case MSG_home_look:
+		return look(h, req);
+	case MSG_home_list:
+		return list(h, req);
+	case MSG_home_read:
+		return read_piece(h, req);
 	case MSG_home_lock:
 		return lock_from_start(h, req);
 	case MSG_home_lock_range:
@@ -28,7 +70,7 @@ static int dispatch(struct home *h, enum msg_type type, const void *req)
 		home_locks_drop(&h->locks, ((const struct msg_home_unlock_req *)req)->id);
 		return 0;
 	default:
-		return home_view_answer(h, type, req);
+		return -ENOSYS;
 	}
 }
 

@@ -9,17 +9,18 @@
  * JOB is the pid of the job's cfs-job, and FIRST that of its first process in there. The verbs:
  *
  *   files    serves home's data directories on the FUSE mount at descriptor 4
- *   view     the same for the lower layer of the overlays, if the job works on copies
- *   logs     continues the logs that such a job has open
  *   locks    repeats at home the locks that the kernel keeps to itself
- *   return   gives back what a job has changed that goes on
- *   end      the same for good; what its user should know is written to descriptor 4
+ *   end      gives back the job's copies; what its user should know is written to descriptor 4
  *
  * Two verbs run at home, with the store of tmp_files.h at descriptor 3:
  *
  *   save     takes the jobs' locks (kept_locks.h), closes descriptor 4, saves the files in /tmp of
  *            the users in JOB, a list of uids, and stays to hold the locks
  *   restore  puts the files back
+ *
+ * Another one runs there for a saved job, whose first process is JOB and whose author is FIRST:
+ *
+ *   writers  watches the files that descriptor 3 names (writers.h)
  *
  * cfs-away.service runs two more:
  *
@@ -39,45 +40,46 @@
 #include "migrate/files/homefs/unshared.h"
 #include "migrate/files/give_back.h"
 #include "migrate/files/kept_locks.h"
-#include "migrate/files/overlay/home_view.h"
 #include "migrate/process/job_ipc.h"
 #include "migrate/files/lock_mirror.h"
-#include "migrate/files/overlay/logs.h"
 #include "migrate/files/tmp_files.h"
-
-#define KEEP_DIR "/var/tmp"
+#include "migrate/files/writers.h"
 
 enum { LAYERS_FD = 3, OTHER_FD = 4 };
 
-static int give(struct private_base *base, struct home_link *link, const char *node, pid_t job,
-		bool is_end)
+static int give(struct private_base *base, struct home_link *link, const char *node, pid_t job)
 {
 	const struct give_back_conf conf = {
 		.layers = LAYERS_FD,
 		.base = base,
 		.call = home_link_call,
 		.ctx = link,
-		.complete_log = log_complete,
-		.keep = is_end ? KEEP_DIR : NULL,
+		.keep = PRIVATE_KEEP_DIR,
 		.node = node,
 		.say = fdopen(OTHER_FD, "a"),
-		.is_return = is_end && homefs_has(LAYERS_FD, HOMEFS_DIRS),
 	};
+	_cleanup_free_ char *notes = NULL;
 	int r;
 
 	if (!conf.say)
 		return -errno;
-	if (is_end) {
-		_cleanup_free_ char *notes = NULL;
-
-		job_ipc_report(job, node, conf.say);
-		if (homefs_load(LAYERS_FD, HOMEFS_NOTES, &notes) > 0 &&
-		    !unlinkat(LAYERS_FD, HOMEFS_NOTES, 0))
-			fputs(notes, conf.say);
-	}
+	job_ipc_report(job, node, conf.say);
+	if (homefs_load(LAYERS_FD, HOMEFS_NOTES, &notes) > 0 &&
+	    !unlinkat(LAYERS_FD, HOMEFS_NOTES, 0))
+		fputs(notes, conf.say);
 	r = give_back(&conf);
 	fclose(conf.say);
 	return r;
+}
+
+static int watch_writers(pid_t first, const char *author)
+{
+	_cleanup_free_ char *paths = NULL;
+	const ssize_t len = private_load(LAYERS_FD, &paths);
+
+	return len < 0 ? (int)len :
+			 writers_watch((uint32_t)strtoul(author, NULL, 10), first, paths,
+				       (size_t)len);
 }
 
 static int keep_tmp_files(int store, const char *verb, char *list)
@@ -179,27 +181,25 @@ int main(int argc, char **argv)
 		return -keep_tmp_files(LAYERS_FD, argv[3], argv[4]);
 	if (!strcmp(argv[3], "boot") || !strcmp(argv[3], "release"))
 		return -serve_unit(argv[1], argv[3]);
+	if (!strcmp(argv[3], "writers"))
+		return -watch_writers(atoi(argv[4]), argv[5]);
 	link = home_link_new(argv[1], &base.origin);
-	if (!strcmp(argv[3], "end"))
+	gives = !strcmp(argv[3], "end");
+	if (gives)
 		lock_mirror_await_release(LAYERS_FD);
-	gives = !strcmp(argv[3], "return") || !strcmp(argv[3], "end");
 	if (gives && (lock = private_base_lock(LAYERS_FD)) < 0)
 		r = lock;
 	else
 		r = link ? private_base_open(LAYERS_FD, &base) : -ENOMEM;
 	if (!r && gives)
-		r = give(&base, link, argv[2], atoi(argv[4]), !strcmp(argv[3], "end"));
+		r = give(&base, link, argv[2], atoi(argv[4]));
 	else if (!r && !strcmp(argv[3], "files"))
 		r = homefs_serve(&(struct homefs_conf){ OTHER_FD, LAYERS_FD, atoi(argv[4]), argv[2],
 							&base.origin, link });
-	else if (!r && !strcmp(argv[3], "logs"))
-		r = logs_serve(atoi(argv[4]), atoi(argv[5]), LAYERS_FD, &base, link);
-	else if (!r && (!strcmp(argv[3], "locks") || !strcmp(argv[3], "early-locks")))
-		r = lock_mirror_serve(atoi(argv[4]), homefs_device(atoi(argv[4])), LAYERS_FD, &base,
-				      link, &unshared_checks,
-				      !strcmp(argv[3], "locks") ? -1 : OTHER_FD);
 	else if (!r)
-		r = home_view_serve(OTHER_FD, LAYERS_FD, &base, link);
+		r = lock_mirror_serve(atoi(argv[4]), homefs_device(atoi(argv[4])), LAYERS_FD, link,
+				      &unshared_checks,
+				      !strcmp(argv[3], "locks") ? -1 : OTHER_FD);
 	if (r)
 		log_error("home", "%s: %s", argv[3], strerror(-r));
 	home_link_free(link);

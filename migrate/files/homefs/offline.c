@@ -17,7 +17,6 @@
 #include "common/nsec.h"
 #include "common/proc.h"
 #include "migrate/files/homefs/fs.h"
-#include "migrate/files/overlay/logs.h"
 
 #define MERGE_RETRY_MS 10000
 
@@ -119,10 +118,8 @@ static int merge(struct homefs *fs, struct private_base *base, bool is_return)
 		.base = base,
 		.call = home_link_call,
 		.ctx = fs->link,
-		.complete_log = log_complete,
 		.node = fs->node_name,
 		.say = notes < 0 ? NULL : fdopen(notes, "a"),
-		.is_return = is_return,
 		.is_reunion = !is_return,
 		.ret_is_incomplete = &is_incomplete,
 	};

@@ -270,10 +270,6 @@ static void prepare(struct source *s)
 
 	if (!precopy_is_worth_it(&s->tree))
 		return;
-	if (!transfer_is_at_target(s, TRANSFER_memory)) {
-		log_pause(s, "%s runs an older version of CFS", target_name(s));
-		return;
-	}
 	problem = track_kernel_problem();
 	if (problem) {
 		log_pause(s, "on %s %s", service_node_name(s->svc, s->svc->conf.node_id), problem);

@@ -94,19 +94,6 @@ static void add_dependencies(struct service *svc, const struct source_params *p,
 					    sockets.v[i].state == TCP_LISTEN ? " listening" : "");
 }
 
-/* Returns whether the tree has sockets that can be forwarded. */
-static bool check_sockets(struct source *s, const struct inet_sockets *sockets)
-{
-	const struct inet_socket *first = sockets->v;
-
-	if (sockets->nr && !transfer_is_at_target(s, TRANSFER_forward))
-		source_fail(s, -EOPNOTSUPP,
-			    "socket fd %d of %d %s: the target cannot take sockets, so upgrade CFS "
-			    "there",
-			    first->fd, first->pid, INET_KEY_TEXT(&first->key));
-	return sockets->nr && !s->error;
-}
-
 /* ---- the source ---- */
 
 static struct forward_source *state_of(const struct source *s)
@@ -208,7 +195,7 @@ static void check(struct source *s)
 	*fs = found;
 	if (fs->is_first)
 		fs->gateway = fs->id = s->rec.move;
-	fs->has_sockets = !inet_sockets_list(&sockets, s->p.root) && check_sockets(s, &sockets);
+	fs->has_sockets = !inet_sockets_list(&sockets, s->p.root) && sockets.nr && !s->error;
 	/* A job that is away without a gateway has lost its home's network at an earlier move. */
 	fs->is_wanted = fs->has_sockets || (s->p.target != fs->gateway_node &&
 					    (!fs->is_first || s->home == fs->gateway_node));
@@ -371,7 +358,7 @@ void forward_before_lock(struct source *s, enum forward_step step,
 	struct forward_source *fs = state_of(s);
 	int r;
 
-	if (!fs || !check_sockets(s, sockets)) {
+	if (!fs || !sockets->nr || s->error) {
 		next(s);
 		return;
 	}

@@ -145,8 +145,6 @@ static struct inet_source *list(struct source *s)
 		return is->sockets.nr && !s->error ? is : NULL;
 	else if (is->sockets.nr && s->p.kind != SOURCE_MOVE)
 		refuse(s, is->sockets.v, "a checkpoint cannot hold it, so wait until it is closed");
-	else if (is->sockets.nr && !transfer_is_at_target(s, TRANSFER_inet))
-		refuse(s, is->sockets.v, "the target cannot take sockets, so upgrade CFS there");
 	return is->sockets.nr && !s->error ? is : NULL;
 }
 
@@ -356,7 +354,7 @@ static void stopped(struct source *s)
 
 static int dump_options(struct source *s, struct criu_options *o)
 {
-	o->tcp_established = s->p.kind == SOURCE_EPOCH || transfer_is_at_target(s, TRANSFER_inet);
+	o->tcp_established = s->p.kind != SOURCE_CHECKPOINT;
 	return 0;
 }
 

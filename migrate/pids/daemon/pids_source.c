@@ -171,22 +171,6 @@ static void check_rest_of_job(struct source *s, const struct pids_survey *named)
 	}
 }
 
-static void check_older_target(struct source *s, const struct pids_survey *named,
-			       const struct pid_table *t)
-{
-	struct tree_proc parent = { 0 };
-
-	tree_proc_read(tree_parent(s->p.root), &parent);
-	for (const struct pid_entry *e = t->v; e < t->v + t->nr; e++)
-		if (e->flags == PID_OWN && e->pid != (uint32_t)parent.nspid &&
-		    has_number(named, e->pid))
-			source_fail(s, -EOPNOTSUPP,
-				    "%s: pid %u in the arguments is a process that the job would "
-				    "not find with that version of CFS: upgrade the node, or wait "
-				    "until that process has ended",
-				    service_node_name(s->svc, s->p.target), e->pid);
-}
-
 static void add_dependency(struct depends *d, const struct pid_table *t)
 {
 	depends_add(d, "pids", t->home, "the processes that it sees");
@@ -215,8 +199,6 @@ static void judge(struct source *s)
 			    v->survey.pty_with_lines);
 	if (get_table(s, v) || s->error)
 		return;
-	if (!transfer_is_at_target(s, TRANSFER_pids))
-		check_older_target(s, &v->survey, &v->table);
 	/* A tree that leaves home had no table when the plan was made. */
 	add_dependency(s->p.depends, &v->table);
 }
@@ -321,7 +303,7 @@ void pids_source_prepare(struct source *s)
 	struct pids needed = { 0 };
 	int r;
 
-	if (!v || !v->table.home || !transfer_is_at_target(s, TRANSFER_pids))
+	if (!v || !v->table.home || s->p.kind != SOURCE_MOVE)
 		return;
 	r = s->p.guest ? get_table(s, v) : 0;
 	if (!r)
@@ -393,7 +375,7 @@ void pids_source_save(struct source *s)
 	struct pids needed = { 0 };
 	int r;
 
-	if (!transfer_is_understood(s, TRANSFER_pids) || (!v && !link_of(s)))
+	if (!v && !link_of(s))
 		return;
 	v = v ?: source_state_new(s, TRANSFER_pids, sizeof(*v));
 	r = v ? get_table(s, v) : -ENOMEM;

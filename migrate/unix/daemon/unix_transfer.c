@@ -87,12 +87,6 @@ static void refuse_if_unable(struct source *s, const struct relayed_fd *f)
 			    "ext-unix-socket fd %d of %d %s, which a %s cannot hold: close it, "
 			    "or save a process tree that has both ends and does not listen",
 			    f->fd, f->pid, what, s->p.kind == SOURCE_EPOCH ? "pair" : "checkpoint");
-	else if (!transfer_is_at_target(s, TRANSFER_unix_sockets))
-		source_fail(
-			s, -EOPNOTSUPP,
-			"ext-unix-socket fd %d of %d %s, and the version of CFS on %s cannot relay "
-			"it: upgrade that node",
-			f->fd, f->pid, what, service_node_name(s->svc, s->p.target));
 }
 
 static void listed(uv_work_t *work, int status)
@@ -133,7 +127,7 @@ static void list(struct source *s)
 /* The job end that follows AFTER among those that move with the tree. */
 static struct unix_end *next_job_end(struct source *s, struct unix_end *after)
 {
-	if (!s->whole || !s->moves || !transfer_is_at_target(s, TRANSFER_unix_sockets))
+	if (!s->whole || !s->moves || s->p.kind != SOURCE_MOVE)
 		return NULL;
 	do
 		after = unix_end_next(s->svc, s->job, after);
@@ -178,7 +172,7 @@ static void check(struct source *s)
 {
 	if (s->p.kind == SOURCE_MOVE && s->p.guest && next_job_end(s, NULL))
 		warn_of_daemons(s);
-	if (s->p.kind != SOURCE_MOVE || !transfer_is_at_target(s, TRANSFER_unix_sockets))
+	if (s->p.kind != SOURCE_MOVE)
 		list(s);
 }
 

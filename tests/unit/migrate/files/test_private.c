@@ -11,7 +11,6 @@
 #include "common/cleanup.h"
 #include "common/nsec.h"
 #include "migrate/files/give_back.h"
-#include "migrate/files/overlay/logs.h"
 #include "migrate/process/rights.h"
 #include "tests/lib/tmpdir.h"
 #include "tests/lib/emulated.h"
@@ -53,12 +52,11 @@ Test(private, what_was_removed)
 		{ file("tmp/only-seen", S_IFREG, 0), REMOVED_NOT },   { file("tmp/file", S_IFLNK, 0), REMOVED_NOT },
 		{ file("tmp/whiteout", S_IFDIR, 0), REMOVED_LAST },   { file("tmp/whiteout/a/b", S_IFREG, 0), REMOVED_LAST },
 		{ file("tmp/anew", S_IFDIR, 0), REMOVED_NOT },	      { file("tmp/anew", S_IFREG, 0), REMOVED_FIRST },
-		{ file("tmp/anew/sub/x", S_IFREG, 0), REMOVED_LAST }, { file("tmp/file/x", S_IFREG, 0), REMOVED_FIRST },
+		{ file("tmp/anew/sub/x", S_IFREG, 0), REMOVED_NOT }, { file("tmp/file/x", S_IFREG, 0), REMOVED_FIRST },
 		{ { .path = "tmp/taken", .mode = S_IFREG, .mark = 1 }, REMOVED_LAST },
 	};
 	_cleanup_files_ struct private_file *now = NULL;
 
-	layers[1].opaque = true;
 	for (size_t i = 0; i < sizeof(layers) / sizeof(layers[0]); i++)
 		cr_assert_eq(private_set(&now, &layers[i]), 0);
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
@@ -161,7 +159,6 @@ static const char *come_back(const char *keep)
 {
 	const struct give_back_conf conf = {
 		.layers = w.layers, .base = &w.base, .call = call, .keep = keep, .node = "node2", .say = fmemopen(w.said, sizeof(w.said), "w+"),
-		.complete_log = log_complete,
 	};
 
 	w.nr_calls = 0;
@@ -187,17 +184,13 @@ Test(merge, files_travel_as_they_are_and_unchanged_ones_do_not_come_back)
 Test(merge, a_file_is_copied_only_after_the_tick_of_its_last_change)
 {
 	_cleanup_close_ int fd = open("home/tmp/f", O_WRONLY | O_CREAT, 0644), archive = memfd_create("archive", 0);
-	struct wire_reader data;
 	struct stat st;
 
 	for (int i = 0; i < 10; i++) {
 		_cleanup_files_ struct private_file *files = NULL;
 
 		cr_assert(write(fd, "x", 1) == 1 && !fstat(fd, &st));
-		if (i % 2)
-			cr_assert(!private_read_layers(w.home.root, &files) && !private_pack(w.home.root, files, archive));
-		else
-			cr_assert_eq(call(NULL, MSG_home_read, &(struct msg_home_read_req){ .path = "tmp/f", .ino = st.st_ino, .len = 1 }, &data), 0);
+		cr_assert(!private_read_layers(w.home.root, &files) && !private_pack(w.home.root, files, archive));
 		cr_assert_gt(clock_ns(CLOCK_REALTIME_COARSE), nsec_of(st.st_ctim), "round %d", i);
 	}
 }
@@ -245,116 +238,6 @@ Test(merge, no_acl_is_inherited_on_the_way)
 	AT_HOME("mkdir d; echo secret >d/f; chmod 640 d/f; setfacl -d -m u:1234:rwx d");
 	leave();
 	IN_JOB("getfacl -n d | grep -q 1234; ! getfacl -n d/f | grep 1234");
-}
-
-Test(merge, a_log_is_continued_under_all_its_names)
-{
-	AT_HOME("echo 1 >log; ln log ../other");
-	leave();
-	AT_HOME("echo 2 >>log"); /* So does the original of a saved process. */
-	IN_JOB("seq 2 3 >>log");
-	cr_expect_str_eq(come_back("keep"), "");
-	AT_HOME("seq 3 | cmp - ../other; test $(ls -A) = log");
-}
-
-/* What ended it: 0 or -errno. */
-static int catch_up(struct log_file *log)
-{
-	int r;
-
-	while ((r = log_continue(&(struct logs_conf){ w.layers, w.layers, &w.base, call, NULL }, log)) > 0)
-		;
-	usleep(20000);
-	return r;
-}
-
-Test(merge, a_log_grows_at_home_while_its_writer_is_away)
-{
-	struct log_file log = { .path = "tmp/log", .use = LOG_WRITTEN };
-
-	AT_HOME("echo 1 >log");
-	leave();
-	IN_JOB("seq 2 400000 >>log");
-	w.lose_call = 2;
-	cr_expect_eq(catch_up(&log), 0);
-	AT_HOME("seq 400000 | cmp - log");
-	IN_JOB("seq 2 500000 >log");
-	cr_expect_eq(catch_up(&log), -ESTALE, "it was written anew");
-	cr_expect_str_eq(come_back("keep"), "");
-	AT_HOME("diff -r . ../../layers/tmp");
-}
-
-Test(merge, the_same_line_of_another_writer_is_not_taken_for_ours)
-{
-	AT_HOME("touch log");
-	leave();
-	IN_JOB("echo ok >>log");
-	w.before_second_call = "echo ok >>home/tmp/log";
-	cr_expect_eq(catch_up(&(struct log_file){ .path = "tmp/log", .use = LOG_WRITTEN }), 0);
-	AT_HOME("test $(wc -l <log) = 2");
-}
-
-Test(merge, a_log_grows_under_its_second_name)
-{
-	AT_HOME("echo 1 >a; ln a b");
-	leave();
-	IN_JOB("echo 2 >>b");
-	cr_expect_eq(catch_up(&(struct log_file){ .path = "tmp/b", .use = LOG_WRITTEN }), 0);
-	AT_HOME("seq 2 | cmp - a");
-	IN_JOB("echo 3 >>b");
-	cr_expect_str_eq(come_back("keep"), "");
-	AT_HOME("seq 3 | cmp - a; test a -ef b");
-}
-
-Test(merge, a_log_is_not_continued_in_another_file_or_for_other_eyes)
-{
-	struct log_file replaced = { .path = "tmp/replaced", .use = LOG_WRITTEN };
-
-	AT_HOME("echo 1 | tee replaced >secret");
-	leave();
-	cr_expect_eq(catch_up(&replaced), 0);
-	AT_HOME("rm replaced; echo h >replaced");
-	IN_JOB("chmod 600 secret; echo j | tee -a replaced >>secret");
-	cr_expect_eq(catch_up(&replaced), -ESTALE);
-	cr_expect_eq(catch_up(&(struct log_file){ .path = "tmp/secret", .use = LOG_WRITTEN }), -ESTALE);
-	AT_HOME("! grep j *");
-	cr_expect(strstr(come_back("keep"), "replaced.cfs"));
-}
-
-Test(merge, a_log_may_be_cut_written_to_and_rotated_at_home)
-{
-	struct log_file log = { .path = "tmp/log", .use = LOG_WRITTEN };
-
-	AT_HOME("echo 1 >log");
-	leave();
-	cr_expect_eq(catch_up(&log), 0);
-	AT_HOME("echo 2 >log; chmod 600 log; echo 3 >>log; stat -c %s ../../layers/*.img >../size");
-	IN_JOB("echo 3 >>log");
-	cr_expect_eq(catch_up(&log), 0);
-	AT_HOME("mv log log.1; echo new >log; stat -c %s ../../layers/*.img | cmp - ../size");
-	IN_JOB("echo 4 >>log");
-	cr_expect_str_eq(come_back("keep"), "");
-	AT_HOME("test \"$(echo $(cat *; stat -c %a log.1))\" = 'new 2 3 3 4 600'");
-}
-
-Test(merge, a_log_that_is_read_follows_home_and_is_no_change_of_the_job)
-{
-	struct log_file log = { .path = "tmp/log", .use = LOG_READ };
-
-	AT_HOME("seq 5000 >log");
-	leave();
-	AT_HOME("echo cut >log");
-	cr_expect_eq(catch_up(&log), 0);
-	IN_JOB("test $(cat log) = cut");
-	AT_HOME("seq 400000 >>log");
-	cr_expect_eq(catch_up(&log), 0);
-	AT_HOME("cmp log ../../layers/tmp/log; echo h >>log");
-	cr_expect_str_eq(come_back("keep"), "");
-	cr_expect_eq(w.nr_calls, 0);
-	IN_JOB("echo j >>log");
-	cr_expect_eq(catch_up(&log), -ESTALE);
-	cr_expect(strstr(come_back("keep"), "log.cfs"));
-	AT_HOME("test $(tail -n 1 log)$(tail -n 1 log.cfs) = hj");
 }
 
 Test(merge, a_path_that_is_too_long_costs_no_other_file)

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Who has changed a local file since a job was saved (docs/design/authors.md). A local filesystem
+ * does not record that, so a cfs-home watches the files that the job has open for writing, and
+ * notes the result in an attribute of each. It also notes when the job ends. Blocking.
+ */
+#ifndef CFS_MIGRATE_FILES_WRITERS_H
+#define CFS_MIGRATE_FILES_WRITERS_H
+
+#include "migrate/files/private.h"
+
+/*
+ * Watches the files PATHS, which each end in a zero byte, in a child, and returns when that has
+ * begun. FIRST is the first process of the job AUTHOR, or 0 if its end cannot be seen from here.
+ * 0 or -errno.
+ */
+int writers_watch(uint32_t author, pid_t first, const char *paths, size_t len);
+
+/* When did the job, which was saved at SAVED_NS with this node's files, end? UINT64_MAX: unknown. */
+uint64_t writers_job_end(uint32_t author, uint64_t saved_ns);
+
+enum writers { WRITERS_UNKNOWN, WRITERS_JOB, WRITERS_OTHERS };
+
+/* Who has made NOW, which is open as FILE, out of SAVED? END_NS is from writers_job_end(). */
+enum writers writers_of(int file, uint32_t author, uint64_t end_ns, const struct wire_pfile *saved,
+			const struct wire_pfile *now);
+
+#endif

@@ -21,6 +21,7 @@
 #include "common/log.h"
 #include "common/process/crlf.h"
 #include "migrate/resume/step.h"
+#include "migrate/resume/step_signals.h"
 
 /* In the order of the rows of grammar[] that have one. */
 static int (*const functions[])(int argc, char **argv) = {
@@ -137,6 +138,8 @@ int main(int argc, char **argv)
 		return step_main(argc, argv);
 	if (argc && !strcmp(basename(argv[0]), "sbcast"))
 		return step_broadcast_main(argc, argv);
+	if (argc && !strcmp(basename(argv[0]), STEP_SIGNALS_PROGRAM))
+		return step_signals_main();
 	open_streams();
 	escape_stderr();
 	atexit(close_output);

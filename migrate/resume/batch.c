@@ -13,6 +13,7 @@
 #include "common/file.h"
 #include "common/text_file.h"
 #include "migrate/resume/slurm.h"
+#include "migrate/resume/step_signals.h"
 
 #define SCRIPT_NAME "slurm_script"
 
@@ -31,15 +32,21 @@ char **batch_find_script(char **command)
 /* The function is for scripts that set their own PATH, as a login shell does. See step.h. */
 static int provide_srun(const struct resume_dir *d)
 {
+	static const char *const names[] = { "cfs-bin/srun", "cfs-bin/sbcast",
+					     "cfs-bin/" STEP_SIGNALS_PROGRAM };
 	_cleanup_free_ char *path = NULL;
 	char self[PATH_MAX];
 
 	if (proc_exe(getpid(), self, sizeof(self)))
 		return -ENOENT;
 	mkdirat(d->fd, "cfs-bin", 0700);
-	unlinkat(d->fd, "cfs-bin/srun", 0);
-	unlinkat(d->fd, "cfs-bin/sbcast", 0);
-	if (symlinkat(self, d->fd, "cfs-bin/srun") || symlinkat(self, d->fd, "cfs-bin/sbcast") ||
+	for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+		unlinkat(d->fd, names[i], 0);
+		if (symlinkat(self, d->fd, names[i]))
+			return -errno;
+	}
+	unlinkat(d->fd, BATCH_NODE, 0);
+	if (symlinkat(getenv("SLURMD_NODENAME") ?: "localhost", d->fd, BATCH_NODE) ||
 	    asprintf(&path, "%s/cfs-bin:%s", d->path, getenv("PATH") ?: "/usr/bin:/bin") < 0)
 		return -errno;
 	setenv("CFS_RESUME_DIR", d->path, true);

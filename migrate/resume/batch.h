@@ -8,6 +8,9 @@
 
 #include "migrate/resume/directory.h"
 
+/* In the job's directory: a symbolic link whose target is Slurm's name for the node of this run. */
+#define BATCH_NODE "cfs-bin/node"
+
 /* The word of COMMAND that names Slurm's copy, or NULL if the command is something else. */
 char **batch_find_script(char **command);
 /* Makes *SCRIPT name the job's copy, and sets the job's environment. 0 or -errno. */

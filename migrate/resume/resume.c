@@ -28,6 +28,7 @@
 #include "migrate/resume/script_dirs.h"
 #include "migrate/resume/siblings.h"
 #include "migrate/resume/srun.h"
+#include "migrate/resume/step_signals.h"
 #include "migrate/resume/timetable.h"
 
 enum {
@@ -82,6 +83,8 @@ struct run {
 	bool has_warned_of_step;
 	long warning_s; /* of batch_warning_seconds() */
 	int slurm_signal; /* Slurm has sent it to a whole script, which has not got it yet */
+	struct step_signals steps;
+	int step_signal; /* the same for the tasks that run in place */
 	uint64_t signalled_ms; /* when the script last got such a signal; 0: never */
 	bool is_fresh; /* It had no checkpoint. */
 };
@@ -227,6 +230,7 @@ static void step(struct run *r)
 	struct pollfd fds[] = { { r->signals, POLLIN },
 				{ r->started, POLLIN },
 				{ r->watch.sock, POLLIN },
+				{ r->step_signal ? -1 : r->steps.sock, POLLIN },
 				{ r->output_results[0] == -EAGAIN ? STDOUT_FILENO : -1, POLLOUT },
 				{ r->output_results[1] == -EAGAIN ? STDERR_FILENO : -1, POLLOUT } };
 	struct signalfd_siginfo info;
@@ -238,6 +242,8 @@ static void step(struct run *r)
 	reap_children(r);
 	serve_files(r);
 	serve_opens(r);
+	if (r->script_word && r->stub && !r->step_signal)
+		r->step_signal = step_signals_poll(&r->steps, &r->dir);
 	if (monotonic_ms() >= r->heartbeat_ms) {
 		r->heartbeat_ms = monotonic_ms() + RESUME_HEARTBEAT_MS;
 		if (!resume_dir_heartbeat(&r->dir)) {
@@ -346,22 +352,38 @@ static bool is_near_limit(struct run *r)
 }
 
 /* A job that will continue needs no warning of its time limit. An undisturbed run has none. */
+static bool is_saved_instead(struct run *r, bool may_be_warning)
+{
+	bool is_warning = may_be_warning && r->state.is_preempted;
+
+	if (r->warning_s >= 0 && r->state.left_s <= (uint64_t)r->warning_s + WARNING_EARLY_S) {
+		is_warning = true;
+		r->warning_s = -1;
+	}
+	return is_warning && r->state.can_requeue && save(r, false);
+}
+
 static void pass_slurm_signal(struct run *r)
 {
-	bool is_warning = false;
-
-	if (r->warning_s >= 0) {
+	if (r->warning_s >= 0)
 		ask_slurm(r);
-		is_warning = r->state.is_preempted ||
-			     r->state.left_s <= (uint64_t)r->warning_s + WARNING_EARLY_S;
-	}
-	if (is_warning)
-		r->warning_s = -1;
-	if (!is_warning || !r->state.can_requeue || !save(r, false)) {
+	if (!is_saved_instead(r, r->warning_s >= 0)) {
 		signal_job(r, r->slurm_signal);
 		r->signalled_ms = monotonic_ms();
 	}
 	r->slurm_signal = 0;
+}
+
+/* When Slurm ends the job, the script gets its own signal, and the tasks are saved with it. */
+static void pass_step_signal(struct run *r)
+{
+	ask_slurm(r);
+	if (r->state.phase <= SLURM_RUNNING && !is_saved_instead(r, true) &&
+	    !was_cgroup_signalled(r)) {
+		step_signals_send(&r->dir, r->step_signal);
+		r->signalled_ms = monotonic_ms();
+	}
+	r->step_signal = 0;
 }
 
 /* Such a script has left its work to answer the signal, and expects to start from its top. */
@@ -577,6 +599,8 @@ static int supervise(struct run *r)
 			continue;
 		if (r->slurm_signal) {
 			pass_slurm_signal(r);
+		} else if (r->step_signal) {
+			pass_step_signal(r);
 		} else if (is_near_limit(r)) {
 			r->is_limit_handled = true;
 			if (save(r, r->state.can_requeue) && r->state.can_requeue)
@@ -717,7 +741,7 @@ int resume_run(const struct resume_options *options)
 {
 	_cleanup_free_ char *files = options->files ? realpath(options->files, NULL) : NULL;
 	struct run r = { options, files, .script_word = batch_find_script(options->command),
-			 .started = -1 };
+			 .started = -1, .steps.sock = -1 };
 	int reports, result;
 
 	/* The enclosing job's checkpoints cover this command. */
@@ -756,6 +780,7 @@ int resume_run(const struct resume_options *options)
 		return EXIT_LOST;
 	}
 	result = supervise(&r);
+	step_signals_end(&r.steps);
 	if (resume_dir_checkpoint(&r.dir))
 		file_watch_flush(&r.watch, false);
 	script_release(&r.script);

@@ -354,13 +354,9 @@ long slurm_warning_seconds(const char *line)
 {
 	const char *option = strstr(line, "--signal"), *comment = strstr(line, " #"), *at;
 	char value[64];
-	size_t nr_letters;
 
 	if (strncmp(line, "#SBATCH", strlen("#SBATCH")) != 0 || !option ||
 	    (comment && comment < option) || sscanf(option, "--signal%*[= \t\"']%63s", value) != 1)
-		return -1;
-	nr_letters = strspn(value, "BRbr");
-	if (value[nr_letters] != ':' || strcspn(value, "Bb") >= nr_letters)
 		return -1;
 	at = strchr(value, '@');
 	return at ? strtol(at + 1, NULL, 10) : WARNING_DEFAULT_S;

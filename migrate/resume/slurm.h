@@ -57,8 +57,8 @@ char *slurm_list_jobs(void);
 /* The name of Slurm's cluster. False: no answer. */
 bool slurm_cluster_name(char ret_name[SLURM_NAME_MAX]);
 /*
- * How many seconds before the time limit this #SBATCH line asks for a signal to the script; -1 if
- * it asks for none. Pure.
+ * How many seconds before the time limit this #SBATCH line asks for a signal; -1 if it asks
+ * for none. Pure.
  */
 long slurm_warning_seconds(const char *line);
 /* Does Slurm keep the job's output files from run to run? */

@@ -20,6 +20,7 @@
 #include "migrate/resume/file_table.h"
 #include "migrate/resume/real_step.h"
 #include "migrate/resume/slurm.h"
+#include "migrate/resume/step_signals.h"
 
 /* The short options of srun(1) that have no value. */
 #define SHORT_FLAGS "EHlOQsuvXZ"
@@ -31,6 +32,7 @@ struct step {
 	const char *dir;
 	char output[PATH_MAX], error[PATH_MAX];
 	char number[24];
+	char node[256]; /* of this run */
 	bool overlaps;
 };
 
@@ -87,6 +89,12 @@ static bool has_one_task(const struct step *s)
 		number_or_one(getenv("SLURM_CPUS_ON_NODE")) < 2 * number_or_one(s->cpus));
 }
 
+/* The script knows the node of its first run. */
+static bool is_own_node(const struct step *s, const char *name)
+{
+	return !strcmp(name, s->node) || !strcmp(name, getenv("SLURM_JOB_NODELIST") ?: "");
+}
+
 /* A colon separates the components of a heterogeneous step. */
 static bool has_components(char **argv)
 {
@@ -102,6 +110,7 @@ static bool parse(int argc, char **argv, struct step *s)
 		{ "ntasks", required_argument, NULL, 'n' },
 		{ "ntasks-per-node", required_argument, NULL, 'P' },
 		{ "nodes", required_argument, NULL, 'N' },
+		{ "nodelist", required_argument, NULL, 'w' },
 		{ "cpus-per-task", required_argument, NULL, 'c' },
 		{ "chdir", required_argument, NULL, 'D' },
 		{ "output", required_argument, NULL, 'o' },
@@ -124,9 +133,9 @@ static bool parse(int argc, char **argv, struct step *s)
 	};
 
 	opterr = 0;
-	for (int c; (c = getopt_long(argc, argv, "+n:N:c:D:o:e:J:m:K::Qu", options, NULL)) >= 0;) {
+	for (int c; (c = getopt_long(argc, argv, "+n:N:c:D:o:e:J:m:w:K::Qu", options, NULL)) >= 0;) {
 		if (c == '?' || (c == 'E' && strcasecmp(optarg, "ALL") != 0) ||
-		    (c == 'P' && !is_one(optarg)))
+		    (c == 'P' && !is_one(optarg)) || (c == 'w' && !is_own_node(s, optarg)))
 			return false;
 		if ((c == 'o' || c == 'e') && !expand(s, optarg, c == 'o' ? s->output : s->error))
 			return false;
@@ -171,18 +180,32 @@ static bool redirect(const char *path, int fd)
 	return file >= 0 && dup2(file, fd) >= 0;
 }
 
-/* Returns the name that has failed. srun also finds a program in the working directory. */
-static const char *execute(const struct step *s, char **command)
+static void set_variables(const struct step *s)
 {
-	setenv("SLURM_NTASKS", "1", true);
-	setenv("SLURM_NPROCS", "1", true);
+	static const char *const ones[] = { "SLURM_NTASKS",	    "SLURM_NPROCS",
+					    "SLURM_TASKS_PER_NODE", "SLURM_STEP_NUM_TASKS",
+					    "SLURM_STEP_NUM_NODES", "SLURM_STEP_TASKS_PER_NODE" };
+	static const char *const nodes[] = { "SLURMD_NODENAME", "SLURM_NODELIST",
+					     "SLURM_JOB_NODELIST", "SLURM_STEP_NODELIST" };
+	char pid[16];
+
+	for (size_t i = 0; i < ARRAY_LEN(ones); i++)
+		setenv(ones[i], "1", true);
+	for (size_t i = 0; *s->node && i < ARRAY_LEN(nodes); i++)
+		setenv(nodes[i], s->node, true);
+	snprintf(pid, sizeof(pid), "%d", getpid());
+	setenv("SLURM_TASK_PID", pid, true);
 	setenv("CFS_RESUME_STEP", getenv("SLURM_JOB_ID") ?: "", true);
 	setenv("SLURM_STEP_ID", s->number, true);
 	setenv("SLURM_STEPID", s->number, true);
-	setenv("SLURM_STEP_NUM_TASKS", "1", true);
-	setenv("SLURM_STEP_NUM_NODES", "1", true);
 	if (s->cpus)
 		setenv("SLURM_CPUS_PER_TASK", s->cpus, true);
+}
+
+/* Returns the name that has failed. srun also finds a program in the working directory. */
+static const char *execute(const struct step *s, char **command)
+{
+	set_variables(s);
 	if (s->dir && chdir(s->dir))
 		return s->dir;
 	if (*s->output &&
@@ -255,13 +278,16 @@ int step_main(int argc, char **argv)
 			  .cpus = getenv("SLURM_CPUS_PER_TASK") };
 	const char *dir = batch_enclosing_dir(), *failed;
 
-	if (dir)
+	if (dir) {
 		take_number(dir, &s);
+		text_file_read_link(PATH_JOIN(dir, BATCH_NODE), s.node, sizeof(s.node));
+	}
 	if (!*s.number || !parse(argc, argv, &s)) {
 		if (*s.number)
 			number_output_files(&s, argv);
 		return real_step_run(dir, argv);
 	}
+	mknod(PATH_JOIN(dir, STEP_SIGNALS_WANTED), S_IFREG | 0600, 0);
 	/* A step within a step would wait for its own processors. */
 	if (!s.overlaps &&
 	    strcmp(getenv("CFS_RESUME_STEP") ?: "", getenv("SLURM_JOB_ID") ?: "") != 0)

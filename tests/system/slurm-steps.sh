@@ -63,6 +63,10 @@ submit preempted 3s "$TWO_TASKS; cat part.* >>result" --ntasks 2 --nodelist node
 submit stepless 1h "echo start >>result; $PAUSE; echo end >>result" --nodelist node2
 submit warned 1h "#SBATCH --time=60 --signal=B:USR1@3600
 	trap 'echo warned >>result' USR1; $PAUSE; echo end >>result" --nodelist node1
+TASK="srun -w \$SLURM_JOB_NODELIST sh -c 'trap \"echo got >>result\" USR1; $PAUSE; echo \$SLURM_STEP_NODELIST >>result' 2>/dev/null"
+submit task-signalled 1h "$TASK" --nodelist node1
+submit task-warned 1h "#SBATCH --time=60 --signal=USR1@3570
+	$TASK" --nodelist node1
 submit signalled 1h "echo start >>result; trap 'scontrol requeuehold \$SLURM_JOB_ID' USR1
 	($PAUSE; echo whole >part) & wait; sleep 5; cat part >>result" --nodelist node1
 submit tasks 1h 'srun -c 2 printenv SLURM_PROCID | sort >result
@@ -109,6 +113,18 @@ step "a job that can be saved gets no warning of its time limit"
 eventually 90 "the warning has caused a save" has 'warned/cfs-resume-*/checkpoint'
 as_ada touch warned/go
 must_give warned end
+
+eventually 90 "the tasks' warning has caused a save" has 'task-warned/cfs-resume-*/checkpoint'
+as_ada touch task-warned/go
+must_give task-warned node1
+
+step "a task that runs in place gets the signals for the job's steps"
+has_signal_step() { [[ $(as_ada squeue -h -s -j "${jobs[task-signalled]}" -o %j) == *cfs-signals* ]]; }
+eventually 30 "the job has its step" has_signal_step
+as_ada scancel --signal USR1 "${jobs[task-signalled]}"
+eventually 30 "the task has got the signal" has task-signalled/result
+as_ada touch task-signalled/go
+must_give task-signalled "got node1"
 
 step "cfs saved keeps the checkpoints of a heterogeneous job, and of another Slurm cluster"
 eventually 90 "the job waits" has parts/waits

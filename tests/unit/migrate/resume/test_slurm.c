@@ -70,8 +70,8 @@ Test(slurm, reads_when_the_script_wants_a_warning)
 	cr_assert_eq(slurm_warning_seconds("#SBATCH --signal=B:USR1@120"), 120);
 	cr_assert_eq(slurm_warning_seconds("#SBATCH -t 5 --signal RB:10 -n 1"), 60);
 	cr_assert_eq(slurm_warning_seconds("#SBATCH --signal=\"B:SIGUSR2@0\"\n"), 0);
-	cr_assert_eq(slurm_warning_seconds("#SBATCH --signal=USR1@120"), -1, "only for steps");
-	cr_assert_eq(slurm_warning_seconds("#SBATCH --signal=R:BUS@120"), -1);
+	cr_assert_eq(slurm_warning_seconds("#SBATCH --signal=USR1@120"), 120);
+	cr_assert_eq(slurm_warning_seconds("#SBATCH --signal=R:BUS@120"), 120);
 	cr_assert_eq(slurm_warning_seconds("##SBATCH --signal=B:USR1"), -1);
 	cr_assert_eq(slurm_warning_seconds("#SBATCH -t 5 # --signal=B:USR1"), -1);
 }

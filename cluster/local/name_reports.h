@@ -17,6 +17,10 @@
 
 #define NAME_REPORTS_DIR "/run/cfs/names"
 #define NAME_REPORTS_XATTR "system.cfs.report-names"
+/* A mount leaves the names that begin so out of such a job's listings: its own checkpoints. */
+#define NAME_REPORTS_HIDDEN ".cfs-resume-"
+/* Anybody may read this attribute of a mount's files: the cluster's level in decimal. */
+#define MOUNT_LEVEL_XATTR "system.cfs.level"
 
 struct name_report {
 	/*

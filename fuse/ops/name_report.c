@@ -15,7 +15,7 @@
 #include "common/mounts.h"
 #include "common/proc.h"
 
-enum { LOOK_MS = 10000 };
+enum { LOOK_MS = 10000, PATH_LEN = 64 };
 
 /* A killed cfs-job leaves its file, and another namespace can get its number. */
 void name_report_start(struct mount *m)
@@ -47,15 +47,23 @@ static uint64_t device_of(struct mount *m)
 	return m->names.dev;
 }
 
+static bool find_job(uint32_t thread, char ret_path[PATH_LEN])
+{
+	struct stat ns;
+
+	if (stat(PROC_PATH("%u/ns/pid", thread), &ns))
+		return false;
+	snprintf(ret_path, PATH_LEN, NAME_REPORTS_DIR "/%" PRIu64, (uint64_t)ns.st_ino);
+	return true;
+}
+
 static void append(struct mount *m, uint32_t thread, struct name_report *report)
 {
 	_cleanup_close_ int file = -1;
-	struct stat ns;
-	char path[64];
+	char path[PATH_LEN];
 
-	if (stat(PROC_PATH("%u/ns/pid", thread), &ns))
+	if (!find_job(thread, path))
 		return;
-	snprintf(path, sizeof(path), NAME_REPORTS_DIR "/%" PRIu64, (uint64_t)ns.st_ino);
 	file = open(path, O_WRONLY | O_APPEND | O_CLOEXEC);
 	if (file < 0 && errno == ENOENT)
 		return;
@@ -76,4 +84,13 @@ void name_report(const struct request *rq, uint64_t event, fuse_ino_t node, cons
 		snprintf(report.name, sizeof(report.name), "%s", name);
 		append(m, request_thread(rq), &report);
 	}
+}
+
+bool name_report_hides(const struct request *rq, const char *name)
+{
+	char path[PATH_LEN];
+
+	return rq->t->m->names.look_ms &&
+	       !strncmp(name, NAME_REPORTS_HIDDEN, strlen(NAME_REPORTS_HIDDEN)) &&
+	       find_job(request_thread(rq), path) && !access(path, F_OK);
 }

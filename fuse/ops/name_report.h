@@ -10,5 +10,7 @@
 void name_report_start(struct mount *m);
 /* Call it before the answer to RQ. The other arguments are the fields of struct name_report. */
 void name_report(const struct request *rq, uint64_t event, fuse_ino_t node, const char *name);
+/* Is NAME left out of the listing that RQ asks for? */
+bool name_report_hides(const struct request *rq, const char *name);
 
 #endif

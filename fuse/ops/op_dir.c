@@ -15,6 +15,7 @@
 #include "fuse/coherence/lend.h"
 #include "fuse/ops/atime.h"
 #include "fuse/ops/dirh.h"
+#include "fuse/ops/name_report.h"
 #include "fuse/restart/kept.h"
 #include "fuse/ops/ops.h"
 #include "fuse/request/reply.h"
@@ -135,6 +136,8 @@ static bool put_dirent(struct request *rq, struct page *page, const struct dirh 
 		.attr = { .st_ino = S_ISDIR(e->mode) ? fuse_op_listed_ino(rq->t, e->ino) : fstree_st_ino(rq->t, e->ino), .st_mode = e->mode },
 	};
 
+	if (name_report_hides(rq, name))
+		return true;
 	if (wants_attrs(page, d, i) && fuse_add_direntry_plus(rq->freq, NULL, 0, name, &p, next) <= left)
 		reply_fill_listed(rq, e->ino, name, &p);
 	page->nr_given += p.ino != 0;
@@ -163,8 +166,10 @@ static bool gets_attrs(const struct request *rq, const struct dirh *d)
 	return rq->plus && request_thread(rq) && (rq->off || d->nr_entries >= SAMPLED_ENTRIES_MIN);
 }
 
+static void go_on(struct request *rq, struct dirh *d);
+
 /* Answers with the entries from the wanted place on that fit. */
-static void answer(struct request *rq, const struct dirh *d)
+static void answer(struct request *rq, struct dirh *d)
 {
 	struct page page = { .buf = malloc(rq->size), .has_attrs = gets_attrs(rq, d), .is_sample = !rq->off };
 	size_t i = rq->off - d->first;
@@ -177,7 +182,13 @@ static void answer(struct request *rq, const struct dirh *d)
 		i++;
 	if (page.len)
 		note_place(d->kept, d->first + i, dirh_name(d, i - 1));
-	reply_listing(rq, page.buf, page.len);
+	/* An empty answer would end the listing, although the rest of this piece is only hidden. */
+	if (!page.len && i == d->nr_entries && !d->eof) {
+		rq->off = d->first + i;
+		go_on(rq, d);
+	} else {
+		reply_listing(rq, page.buf, page.len);
+	}
 	free(page.buf);
 }
 
@@ -221,8 +232,6 @@ static void remember_piece(struct request *rq, const struct dirh *d, const struc
 	if (d->nr_entries <= CACHE_LISTING_MAX || rq->plus)
 		cache_put_entries(rq->t->cache, d->ino, rep->entries, rep->dir_tokens, rq->stamp);
 }
-
-static void go_on(struct request *rq, struct dirh *d);
 
 static void piece_done(struct request *rq, int status, const void *rep_)
 {

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "cluster/local/barrier.h"
+#include "cluster/local/name_reports.h"
 #include "cluster/client/confwatch.h"
 #include "fs/inode/acl.h"
 #include "fuse/kernel/channel.h"
@@ -133,6 +134,17 @@ static void tell_acl_support(fuse_req_t req, fuse_ino_t ino, size_t size)
 		reply_xattr(rq, channel_has_acls(rq->t->m->channel) ? "1" : "0", 1, size);
 }
 
+static void tell_level(fuse_req_t req, fuse_ino_t ino, size_t size)
+{
+	struct request *rq = request_new(req, ino);
+	char text[16];
+
+	if (!rq)
+		return;
+	snprintf(text, sizeof(text), "%u", confwatch_config(rq->t->m->watch)->level);
+	reply_xattr(rq, text, strlen(text), size);
+}
+
 static void tell_inode(fuse_req_t req, fuse_ino_t ino, size_t size)
 {
 	struct request *rq = request_new(req, ino);
@@ -157,6 +169,8 @@ static void ll_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
 		tell_acl_support(req, ino, size);
 	else if (!strcmp(name, JUNCTION_XATTR))
 		tell_filesystem(req, ino, size);
+	else if (!strcmp(name, MOUNT_LEVEL_XATTR))
+		tell_level(req, ino, size);
 	else if (!strcmp(name, JUNCTION_INO_XATTR))
 		tell_inode(req, ino, size);
 	else if (!strcmp(name, BARRIER_XATTR))

@@ -8,11 +8,13 @@
 #include <stddef.h>
 #include <time.h>
 
+#include "cluster/local/name_reports.h"
 #include "wire/codec.h"
 
 enum { RESUME_HEARTBEAT_MS = 5000 };
 #define RESUME_LOCK_FILE "cfs-resume.lock"
-#define RESUME_DIR_PREFIX "cfs-resume-" /* of the default names */
+/* The default names begin with NAME_REPORTS_HIDDEN, and below level 11 with this part of it. */
+#define RESUME_DIR_PREFIX (&NAME_REPORTS_HIDDEN[1])
 
 struct resume_dir {
 	char path[PATH_MAX];
@@ -20,6 +22,7 @@ struct resume_dir {
 	bool was_used; /* by an earlier run of the same command */
 	size_t shared_len; /* Its siblings' names begin with so much of its own. 0: it has none. */
 	time_t last_write; /* The run before this one has written nothing later. */
+	const char *notice; /* for the beginning of the job's output; or NULL */
 	struct wire_writer open_files; /* of open_files_describe() */
 };
 

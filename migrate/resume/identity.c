@@ -9,16 +9,21 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "cluster/config/junction.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/proc.h"
 #include "common/text_file.h"
+#include "migrate/resume/file_table.h"
 #include "migrate/resume/script.h"
 #include "wire/codec.h"
+
+enum { HIDDEN_LEVEL = 11 }; /* Nodes of earlier levels look for the visible name. */
 
 static int describe_command(char **command, struct wire_writer *w)
 {
@@ -64,6 +69,39 @@ static const char *default_parent(void)
 	return fd >= 0 && resume_dir_is_in_cluster(fd) && !access(dir, W_OK) ? dir : ".";
 }
 
+static void read_attribute(const char *path, const char *name, char ret_text[NAME_MAX + 1])
+{
+	const ssize_t len = getxattr(path, name, ret_text, NAME_MAX);
+
+	ret_text[len > 0 ? len : 0] = 0;
+}
+
+/*
+ * A script may empty, rename or remove its directory. It cannot do the last two to the highest one
+ * that its user may write to, and there the mount hides the name from it. An earlier run may have
+ * used a lower one, or at an earlier level the visible name.
+ */
+static void choose_path(const char *name, char ret_path[2 * PATH_MAX])
+{
+	char dir[PATH_MAX] = ".", level[NAME_MAX + 1], own[NAME_MAX + 1], fs[NAME_MAX + 1];
+	const bool has_dir = realpath(default_parent(), dir);
+
+	read_attribute(dir, MOUNT_LEVEL_XATTR, level);
+	read_attribute(dir, JUNCTION_XATTR, own);
+	snprintf(ret_path, 2 * PATH_MAX, "%s/%s%s", dir, RESUME_DIR_PREFIX, name);
+	if (!has_dir || atoi(level) < HIDDEN_LEVEL)
+		return;
+	strcpy(fs, own);
+	for (bool is_first = true; access(ret_path, F_OK) && !strcmp(fs, own) &&
+				   (is_first || !access(dir, R_OK | W_OK | X_OK));
+	     is_first = false) {
+		snprintf(ret_path, 2 * PATH_MAX, "%s/" NAME_REPORTS_HIDDEN "%s", dir, name);
+		if (!job_file_go_up(dir))
+			return;
+		read_attribute(dir, JUNCTION_XATTR, fs);
+	}
+}
+
 struct resume_owner identity_owner(const char *dir)
 {
 	struct resume_owner owner = { "" };
@@ -107,7 +145,7 @@ static bool set_aside(const char *path)
 {
 	char aside[3 * PATH_MAX];
 
-	snprintf(aside, sizeof(aside), "%.*s" RESUME_DIR_PREFIX "old-XXXXXX",
+	snprintf(aside, sizeof(aside), "%.*s" NAME_REPORTS_HIDDEN "old-XXXXXX",
 		 (int)(basename(path) - path), path);
 	if (mkdtemp(aside) && !rename(path, aside))
 		return true;
@@ -120,21 +158,21 @@ static bool set_aside(const char *path)
 static bool open_directory(const struct resume_options *o, const struct slurm_job *job,
 			   const struct wire_writer *command, uint64_t key, struct resume_dir *d)
 {
-	char path[2 * PATH_MAX];
+	char path[2 * PATH_MAX], name[NAME_MAX];
 	const char *rank = strstr(job->part, "rank");
 	/* A task's own directory may be named, as the message about its checkpoint does. */
 	const bool has_parts = o->dir && *job->part && access(PATH_JOIN(o->dir, "command"), F_OK);
 
 	if (has_parts)
 		mkdir(o->dir, 0700);
+	snprintf(name, sizeof(name), "%s-%016" PRIx64, job->id, key);
 	if (o->dir)
 		snprintf(path, sizeof(path), "%s%s%s", o->dir, has_parts ? "/" : "",
 			 has_parts ? job->part : "");
 	else
-		snprintf(path, sizeof(path), "%s/" RESUME_DIR_PREFIX "%s-%016" PRIx64,
-			 default_parent(), job->id, key);
+		choose_path(name, path);
 	if (!o->dir)
-		d->shared_len = strlen(RESUME_DIR_PREFIX "-") + strlen(job->id);
+		d->shared_len = (size_t)(strrchr(path, '-') + 1 - basename(path));
 	else if (rank && has_parts)
 		d->shared_len = (size_t)(rank - job->part) + strlen("rank");
 	if (!o->dir && !access(PATH_JOIN(path, "command"), F_OK) &&

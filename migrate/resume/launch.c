@@ -109,6 +109,20 @@ static int redirect_output(struct wire_stdfd *stream, const struct resume_dir *d
 	return use_spool(stream, d, name, O_WRONLY | O_APPEND);
 }
 
+/* Slurm empties its output file for each run, and only the spools fill it again. */
+static int give_notice(const struct msg_job_start_req *start, const struct resume_dir *d)
+{
+	const struct wire_stdfd *stream = start->err.kind == STDFD_FILE ? &start->err : &start->out;
+	const bool is_spooled = getenv("SLURM_JOB_ID") && stream->kind == STDFD_FILE &&
+				start->err.kind != STDFD_NULL;
+	_cleanup_close_ int spool = is_spooled ? open(stream->path, O_WRONLY | O_CLOEXEC) : -1;
+
+	if (spool >= 0)
+		return file_write_all(spool, d->notice, strlen(d->notice), 0);
+	print_error("%s", d->notice);
+	return 0;
+}
+
 static int describe(struct run_spec *spec, char **command, const struct resume_dir *d)
 {
 	struct msg_job_start_req *start = &spec->start;
@@ -121,9 +135,8 @@ static int describe(struct run_spec *spec, char **command, const struct resume_d
 		r = -errno;
 	if (!r && start->in.kind == STDFD_RELAY)
 		r = spool_input(d) ?: use_spool(&start->in, d, "stdin", O_RDONLY);
-	return r						 ?:
-		       redirect_output(&start->out, d, "stdout") ?:
-		       redirect_output(&start->err, d, "stderr");
+	r = r ?: redirect_output(&start->out, d, "stdout") ?: redirect_output(&start->err, d, "stderr");
+	return r || !d->notice ? r : give_notice(start, d);
 }
 
 static void tell_start(void *pipe_end, uint32_t cpid)

@@ -11,8 +11,12 @@
 #include <sys/stat.h>
 
 #include "common/cleanup.h"
+#include "common/dir.h"
+#include "common/file.h"
 #include "common/file_tree.h"
 #include "common/text_file.h"
+#include "migrate/deputy/order.h"
+#include "migrate/resume/file_table.h"
 #include "migrate/resume/identity.h"
 
 static uint64_t size_of(char *dir)
@@ -62,20 +66,22 @@ static enum leftover_state state_of(struct search *s, const struct leftover *l, 
 	return name ? LEFTOVER_ABANDONED : LEFTOVER_STOPPED;
 }
 
-static bool visit(struct search *s, const FTSENT *e,
+static bool visit(struct search *s, const char *path, bool is_named,
 		  void (*fn)(void *ctx, const struct leftover *l), void *ctx)
 {
 	struct resume_owner owner;
-	struct leftover l = { e->fts_path, owner.id, .is_named = !e->fts_level };
+	struct leftover l = { path, owner.id, .is_named = is_named };
 	char real[PATH_MAX];
-	const char *name = NULL;
+	const char *name;
 	struct stat lock, st;
 
 	if (lstat(PATH_JOIN(l.path, RESUME_LOCK_FILE), &lock) || !S_ISREG(lock.st_mode) ||
 	    !realpath(l.path, real))
 		return false;
-	if (!strncmp(basename(real), RESUME_DIR_PREFIX, strlen(RESUME_DIR_PREFIX)))
-		name = basename(real) + strlen(RESUME_DIR_PREFIX);
+	name = basename(real) + (*basename(real) == '.');
+	name = strncmp(name, RESUME_DIR_PREFIX, strlen(RESUME_DIR_PREFIX)) ?
+		       NULL :
+		       name + strlen(RESUME_DIR_PREFIX);
 	owner = identity_owner(l.path);
 	/* Version 0.3.0 has the id only in the name. */
 	if (!*owner.id && name)
@@ -87,6 +93,32 @@ static bool visit(struct search *s, const FTSENT *e,
 	l.state = state_of(s, &l, name, owner.cluster, &lock);
 	fn(ctx, &l);
 	return true;
+}
+
+/* The file `command` has the directory's own path, and then the job's working directory. */
+static bool has_worked_in(const char *path, const char *dir)
+{
+	_cleanup_free_ char *text = NULL;
+	size_t len;
+
+	return !file_load(path, "command", ORDER_SIZE_MAX, &text, &len) && strlen(text) < len &&
+	       path_is_within(text + strlen(text) + 1, dir);
+}
+
+/* The jobs that work in TOP may have their directories above it. */
+static void visit_above(struct search *s, const char *top,
+			void (*fn)(void *ctx, const struct leftover *l), void *ctx)
+{
+	char real[PATH_MAX], above[PATH_MAX];
+
+	for (strcpy(above, realpath(top, real) ?: ""); *above && job_file_go_up(above);) {
+		_cleanup_dir_ DIR *dir = opendir(above);
+
+		DIR_FOREACH(dir, e)
+			if (!strncmp(e->d_name, NAME_REPORTS_HIDDEN, strlen(NAME_REPORTS_HIDDEN)) &&
+			    has_worked_in(PATH_JOIN(above, e->d_name), real))
+				visit(s, PATH_JOIN(above, e->d_name), false, fn, ctx);
+	}
 }
 
 int leftovers_find(char *top, void (*fn)(void *ctx, const struct leftover *l), void *ctx)
@@ -104,10 +136,11 @@ int leftovers_find(char *top, void (*fn)(void *ctx, const struct leftover *l), v
 		/* That is /proc or /cluster/proc. */
 		if ((!strcmp(e->fts_name, "proc") &&
 		     !access(PATH_JOIN(e->fts_path, "loadavg"), F_OK)) ||
-		    visit(&s, e, fn, ctx))
+		    visit(&s, e->fts_path, !e->fts_level, fn, ctx))
 			fts_set(tree, e, FTS_SKIP);
 	}
 	fts_close(tree);
+	visit_above(&s, top, fn, ctx);
 	free(s.jobs);
 	return 0;
 }

@@ -699,6 +699,19 @@ static bool restore_files(struct run *r)
 	       file_restore(&r->watch, checkpoint, &conf);
 }
 
+/* In a script with several commands, a later one may never have run. */
+static const char *why_it_starts_over(const struct run *r)
+{
+	if (r->dir.was_used)
+		return "cfs run: warning: the last run has left no checkpoint, so the job starts "
+		       "from its beginning: check the files to which it appends\n";
+	if (r->script_word && r->slurm.nr_restarts)
+		return "cfs run: warning: the directory with the checkpoints of the job's earlier "
+		       "runs is gone, so the job starts from its beginning: check the files to "
+		       "which it appends\n";
+	return NULL;
+}
+
 /* A command that has finished in an earlier run only delivers its output. */
 static int start(struct run *r, int reports)
 {
@@ -720,10 +733,7 @@ static int start(struct run *r, int reports)
 			    strerror(-error));
 	r->times = (struct timetable){ monotonic_ms(), r->options->every_s * UINT64_C(1000) };
 	r->is_fresh = !has_finished && !resume_dir_checkpoint(&r->dir);
-	if (r->is_fresh && r->dir.was_used)
-		print_error(
-			"cfs run: warning: the last run ended before its first checkpoint, so the "
-			"job starts from its beginning: check the files to which it appends\n");
+	r->dir.notice = r->is_fresh ? why_it_starts_over(r) : NULL;
 	error = r->is_fresh ? script_dirs_note(&r->dir, script_began_ns(r)) : 0;
 	if (error)
 		return error;

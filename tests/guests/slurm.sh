@@ -54,7 +54,8 @@ must_run_confined() # NODE NAME STAGE
 	[[ $(cores_of "$1" "$2") == [01] ]] || fail "$2 is not bound to one core"
 }
 
-has_checkpoint() { as_ada sh -c "test -d $1/cfs-resume-*/checkpoint"; }
+directory_of() { as_ada cfs saved --json "$1" | python3 -c 'import json, sys; print(*(d["directory"] for d in json.load(sys.stdin)))'; } # NAME
+has_checkpoint() { as_ada test -d "$(directory_of "$1")/checkpoint"; }
 has_no_job_cgroups() { [[ -z $(in_guest "$1" find /sys/fs/cgroup -name 'job_*' -o -name 'cfs-move-*' -o -name '*@*') ]]; }
 has_no_jobs() { [[ -z $(in_guest "$1" sh -c 'pgrep -u ada; pgrep -x cfs-job') ]]; }
 
@@ -78,7 +79,7 @@ must_equal_twin() # NAME
 	diff <(as_ada cat "$1/out") - <<<"$twin"
 	must_be "the starts of $1" "$(as_ada cat "$1/$1.starts")" start
 	must_be "the restarts of $1" "$(field "$1" RestartCnt)" 2
-	must_be "what $1 has left" "$(as_ada find "$1" -name 'cfs-resume-*')" ""
+	must_be "what $1 has left" "$(directory_of "$1")" ""
 }
 
 submit_whole_scripts()
@@ -129,7 +130,7 @@ scene_travel()
 
 	step "after a periodic save"
 	for name; do
-		eventually 60 "$name is saved" as_ada sh -c "test $name/cfs-resume-*/checkpoint -nt $name.1"
+		eventually 60 "$name is saved" as_ada test "$(directory_of "$name")/checkpoint" -nt "$name.1"
 		must_run_confined node2 "$name" 2
 	done
 
@@ -138,7 +139,7 @@ scene_travel()
 	as_ada srun --quiet --partition urgent --nodelist node2 --cpus-per-task 2 true
 	for name; do
 		eventually 30 "$name is preempted" has_state "$name" PENDING
-		as_ada sh -c "test -e $name/cfs-resume-*/clean-end" || fail "the preemption did not save $name"
+		as_ada test -e "$(directory_of "$name")/clean-end" || fail "the preemption did not save $name"
 		end_stage "$name" 2
 	done
 	open_node node1
@@ -178,7 +179,7 @@ scene_endings()
 	eventually 30 "the greedy job is killed" has_state greedy OUT_OF_MEMORY
 	has_checkpoint greedy || fail "the killed job has lost its checkpoint"
 	eventually 30 "the other is cancelled" has_state cancelled CANCELLED
-	must_be "what it has left" "$(as_ada find cancelled -name 'cfs-resume-*')" ""
+	must_be "what it has left" "$(directory_of cancelled)" ""
 }
 
 scene_slow_save()

@@ -98,7 +98,7 @@ for name in private staged heir steps consumer temporary again reused; do hold $
 step "cfs saved tells waiting jobs from abandoned ones"
 as_ada scancel "${jobs[again]}" "${jobs[reused]}"
 must_be "the states" "$(as_ada cfs saved private again reused | awk 'NR > 1 { print $2 }' | xargs)" "waiting stopped abandoned"
-must_fail "Slurm still has job" as_ada sh -c 'cfs saved --remove private/cfs-resume-*'
+must_fail "Slurm still has job" as_ada sh -c "cfs saved --remove .cfs-resume-${jobs[private]}-*"
 as_ada cfs saved --remove private
 for name in private staged heir steps consumer temporary; do as_ada scontrol release "${jobs[$name]}"; done
 
@@ -114,7 +114,7 @@ must_end again FAILED '*/cluster/ada/input has changed*remove that directory'
 
 step "a new job with an older job's id starts anew"
 old=${jobs[reused]} new=$((jobs[again] + 1))
-as_ada bash -ec "cd reused; rmdir waits; dir=\$(echo cfs-resume-*)
+as_ada bash -ec "rmdir reused/waits; dir=\$(echo .cfs-resume-$old-*)
 	sed -i 's/^$old /$new /' \$dir/cfs-job; sed -i 's/-resume-$old-/-resume-$new-/' \$dir/command; mv \$dir \${dir/-$old-/-$new-}"
 submit reused '#!/bin/bash' "cfs run --resume $reader"
 must_end reused COMPLETED 'new end'

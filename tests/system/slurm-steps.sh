@@ -73,6 +73,9 @@ submit tasks 1h 'srun -c 2 printenv SLURM_PROCID | sort >result
 	for i in a b; do srun -n 1 -o logs/all echo $i; done; cat logs/all >>result
 	srun -n 2 sh -c "exit 3"; echo $? >>result
 	srun -n 2 sh -c "touch began; sleep 600" & until [ -e began ]; do sleep 0.5; done; kill $!; wait' --exclusive --nodelist node3
+submit tidy 1h "echo start >>../tidy.starts; find /cluster/ada -maxdepth 1 -name '.cfs*' >../tidy.seen; cd ..; mv tidy tidy.old; rm -r tidy.old
+	mkdir tidy; cd tidy; $PAUSE; cat ../tidy.starts ../tidy.seen >result" --nodelist node1 --output ../tidy.said
+submit robbed 1h "echo start >>result; $PAUSE; rm waits go; $PAUSE" --nodelist node1 --open-mode truncate
 submit reader 1h 'for i in $(seq 20); do echo line; grep -c ^line said >>result; done' --nodelist node1
 
 step "a script finds all its output in Slurm's file"
@@ -93,7 +96,7 @@ as_ada srun --quiet --partition urgent --nodelist node2 --cpus-per-task 8 touch 
 for name in requeued direct direct-later signalled; do restart $name; done
 for name in requeued preempted; do must_give $name "start whole whole"; done
 must_give stepless "start end"
-for name in preempted stepless; do ! has "$name/cfs-resume-*" || fail "the directory of $name stays"; done
+for name in preempted stepless; do ! has ".cfs-resume-${jobs[$name]}-*" || fail "the directory of $name stays"; done
 
 step "a script that calls Slurm's srun by its path is stopped if it may lack a step's result"
 for name in direct direct-later; do
@@ -106,15 +109,29 @@ for name in direct-later direct-beside; do
 done
 must_be "other warnings" "$(as_ada sh -c 'cat requeued/said preempted/said tasks/said' | grep -c 'srun directly' || :)" 0
 
+step "a script neither sees nor harms its checkpoint, and one that has lost it says so in its last output"
+for name in tidy robbed; do eventually 90 "$name waits" has $name/waits; done
+as_ada scontrol requeuehold "${jobs[tidy]},${jobs[robbed]}"
+restart tidy
+eventually 150 "robbed waits for its next run" is_in_state robbed PENDING
+as_ada sh -c "rm -r .cfs-resume-${jobs[robbed]}-*"
+restart robbed
+eventually 90 "robbed has started over" as_ada test ! -e robbed/go
+as_ada scontrol requeuehold "${jobs[robbed]}"
+restart robbed
+must_give tidy start
+must_give robbed "start start"
+as_ada grep -q "is gone, so the job starts from its beginning" robbed/said || fail "robbed says: $(as_ada cat robbed/said)"
+
 step "a script that requeues itself after a signal starts over"
 must_give signalled "start start whole"
 
 step "a job that can be saved gets no warning of its time limit"
-eventually 90 "the warning has caused a save" has 'warned/cfs-resume-*/checkpoint'
+eventually 90 "the warning has caused a save" has ".cfs-resume-${jobs[warned]}-*/checkpoint"
 as_ada touch warned/go
 must_give warned end
 
-eventually 90 "the tasks' warning has caused a save" has 'task-warned/cfs-resume-*/checkpoint'
+eventually 90 "the tasks' warning has caused a save" has ".cfs-resume-${jobs[task-warned]}-*/checkpoint"
 as_ada touch task-warned/go
 must_give task-warned node1
 
@@ -136,5 +153,5 @@ must_be "its result" "$(as_ada cat parts/result | xargs)" "a b"
 as_ada scancel "${jobs[parts]}"
 eventually 30 "it is cancelled" is_in_state parts CANCELLED
 must_be "its state" "$(state_of_parts)" abandoned
-as_ada sh -c "sed -i 's/ lab\$/ other/' parts/cfs-resume-*/cfs-job"
+as_ada sh -c "sed -i 's/ lab\$/ other/' .cfs-resume-${jobs[parts]}-*/cfs-job"
 must_be "its state" "$(state_of_parts)" unknown

@@ -62,8 +62,8 @@ as_ada touch rank1.hold
 ranks=$(as_ada sbatch --parsable --requeue --nodelist node2 --ntasks 2 --output ranks.out --wrap \
 	"srun cfs run --resume --every 1h sh -c 'until [ \$SLURM_PROCID = 1 -o -s rank1.out ]; do sleep 0.1; done
 	exec python3 sim rank\$SLURM_PROCID 20 >rank\$SLURM_PROCID.out'")
-eventually 60 "one of two tasks has finished" as_ada sh -c "test -e cfs-resume-$ranks-*/finished"
-eventually 60 "one of three commands has finished" as_ada sh -c "test -e cfs-resume-$both-*/finished"
+eventually 60 "one of two tasks has finished" as_ada sh -c "test -e .cfs-resume-$ranks-*/finished"
+eventually 60 "one of three commands has finished" as_ada sh -c "test -e .cfs-resume-$both-*/finished"
 for name in preempted cancelled task1 task2 left right rank1 ../careless/c; do eventually 30 "$name runs" has_printed $name 5; done
 as_ada srun --partition urgent --nodelist node2 --cpus-per-task 8 true
 as_ada rm {preempted,task1,task2,left,right,rank1}.hold
@@ -80,10 +80,11 @@ must_fail "" on node2 pgrep -f 'sim cancelled'
 
 step "the memory limit holds, and a checkpoint does not count against it"
 greedy=$(submit greedy "python3 -c 'b\"x\" * (400 << 20)'" --exclude node3)
-large=$(submit large "--every 1s python3 -c 'import glob, os, time
+large=$(submit large "--every 1s python3 -c 'import os, time
 memory = b\"x\" * (130 << 20)
-while not glob.glob(\"cfs-resume-%s-*/checkpoint\" % os.getenv(\"SLURM_JOB_ID\")): time.sleep(0.2)'" --exclude node3)
+while not os.path.exists(\"large.saved\"): time.sleep(0.2)'" --exclude node3)
 eventually 30 "the greedy job is killed" has_field "$greedy" State OUT_OF_MEMORY
+eventually 60 "the large job is saved" as_ada sh -c "test -e .cfs-resume-$large-*/checkpoint && touch large.saved"
 eventually 60 "the large job is complete" has_field "$large" State COMPLETED
 must_be "its output" "$(as_ada cat large.out)" $'begin\nend 0'
 
@@ -92,7 +93,7 @@ as_ada mkdir own
 as_ada touch own/orphan.hold
 slurm node1 scontrol update 'NodeName=node[1-2]' State=DRAIN Reason=test
 orphan=$(submit orphan "--every 3s python3 ../sim orphan 200" --chdir /cluster/ada/own)
-eventually 60 "it has a checkpoint" as_ada sh -c "test -s own/orphan.starts -a cfs-resume-$orphan-*/checkpoint -nt own/orphan.starts"
+eventually 60 "it has a checkpoint" as_ada sh -c "test -s own/orphan.starts -a .cfs-resume-$orphan-*/checkpoint -nt own/orphan.starts"
 slurm node1 scontrol update 'NodeName=node[1-2]' State=RESUME
 sleep 1
 lab cut node3
@@ -136,13 +137,13 @@ eventually 200 "the job that spoils its files is complete" has_field "$careless"
 said=$(as_ada cat /cluster/careless/said)
 [[ $said == *"undone later changes to /cluster/careless/c.closed"*"a pipe gets the output of earlier runs again"* ]] || fail "it said: $said"
 diff <(as_ada cat /cluster/careless/c.closed) <(echo header; as_ada cat task1.open)
-must_be "the kept copy" "$(as_ada sh -c "cat cfs-resume-$careless-*.newer-*/cluster/careless/c.closed; rm -r cfs-resume-$careless-*.newer-*")" header
+must_be "the kept copy" "$(as_ada sh -c "cat .cfs-resume-$careless-*.newer-*/cluster/careless/c.closed; rm -r .cfs-resume-$careless-*.newer-*")" header
 must_equal_twin "$raised" raised 600
 must_be "the restarts after the limit was raised" "$(field "$raised" RestartCnt)" 0
 eventually 200 "the job whose command changes has ended" has_field "$changing" State TIMEOUT
 must_fail "" as_ada grep '^end' changing.out
-as_ada sh -c "grep 'is not requeued' changing.out && rm -r cfs-resume-$changing-*"
+as_ada sh -c "grep 'is not requeued' changing.out && rm -r .cfs-resume-$changing-*"
 must_equal_twin "$orphan" own/orphan 200 open
 must_equal_twin "$long" long 1050 open closed
 (($(field "$long" RestartCnt) >= 2)) || fail "the long job did not need three runs"
-must_be "what is left" "$(as_ada find . -name 'cfs-resume-*')" ""
+must_be "what is left" "$(as_ada find . -name '.cfs-resume-*')" ""

@@ -514,6 +514,7 @@ static void on_tick(uv_timer_t *timer)
 	sweep_cgroups(svc);
 	run_tick(svc);
 	disk_guard_tick(svc);
+	vms_tick(svc);
 	standby_tick(svc);
 	pairs_tick(svc);
 	declared_tick(svc);

@@ -12,6 +12,8 @@
 	"the virtual machine is ended, because its disk has lost writes or its lock, as when " \
 	"the node is cut off, or has had another I/O error: boot it again"
 
+enum { POWER_BUTTON_MS = 5000 }; /* between presses: a guest that is still booting misses one */
+
 struct monitor;
 
 /* REASON is NULL if the goal is reached. */

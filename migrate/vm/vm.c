@@ -7,6 +7,7 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "common/boot.h"
 #include "common/cleanup.h"
 #include "common/dir.h"
 #include "common/file.h"
@@ -195,4 +196,16 @@ void vms_adopt(struct service *svc)
 		else if (g->running)
 			vm_resume(g);
 	}
+}
+
+/* The keeper of a declared machine does that itself. */
+void vms_tick(struct service *svc)
+{
+	struct guest *g;
+
+	LL_FOREACH(svc->guests, g)
+		if (g->vm && g->running && !g->went_to && !g->keeper &&
+		    uv_now(svc->loop) >= g->vm->button_ms && machine_is_stopping() &&
+		    monitor_press_power_button(g->vm->monitor))
+			g->vm->button_ms = uv_now(svc->loop) + POWER_BUTTON_MS;
 }

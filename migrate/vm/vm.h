@@ -28,6 +28,7 @@ struct vm {
 	struct dhcp_server *dhcp; /* NULL: none */
 	uint64_t checked_ms; /* by disk_guard.h */
 	bool is_being_checked;
+	uint64_t button_ms; /* when vms_tick() may press the power button again */
 };
 
 /* Sets G->vm. The caller passes the two files to cfs-job, and closes them. 0 or -errno. */
@@ -38,6 +39,8 @@ int vm_open_stream(uv_pipe_t *pipe);
 void vm_resume(const struct guest *g);
 /* G is about to be freed. */
 void vm_guest_gone(struct guest *g);
+/* While the node shuts down, asks the guests to do the same. */
+void vms_tick(struct service *svc);
 /* After a restart, once the moves that were committed have ended their originals. */
 void vms_adopt(struct service *svc);
 

@@ -116,3 +116,10 @@ check_console
 for node in node1 node2 node3; do
 	eventually 5 "nothing is left on $node" has_no_job_files "$node"
 done
+
+step "a node that shuts down presses the power button"
+start_vm restart saved
+on node1 touch /run/cfs/shutting-down
+eventually 30 "the command ends" has_ended
+wait "$command_pid" || fail "the command ended with status $?: $(cat "$work/errors")"
+grep -aq '^P' "$work/console" || fail "the guest has not shut down by itself"

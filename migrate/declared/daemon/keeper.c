@@ -28,7 +28,6 @@ enum {
 	SOON_MS = 100,
 	FIRST_CHECKS_MS = 500, /* between the checks of a run that is not ready yet */
 	DAEMON_LOOK_MS = 1000,
-	POWER_BUTTON_MS = 5000, /* a guest that is still booting misses the button */
 	HUNG_STOP_MS = 5000, /* the time to end that a run gets after failed checks */
 };
 

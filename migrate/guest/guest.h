@@ -33,6 +33,7 @@ struct guest {
 	bool served; /* after it left: all its output was read */
 	int layers; /* of its private files (private.h); -1: it has none, or nothing more in them is
 		       to go home */
+	bool lacks_mirror; /* of its locks (migrate/files/lock_mirror.h) */
 	bool is_vm; /* its root is the QEMU of cfs run --vm */
 	bool is_container; /* of a declared job */
 	struct vm *vm; /* of migrate/vm/vm.h; NULL: none yet */

@@ -81,6 +81,11 @@ step "a lock on a directory is repeated at home, and a conflict is reported"
 is_locked() { ! on node1 flock -n "$1" true; }
 does 'd = os.open("/var/log/work", os.O_RDONLY); fcntl.flock(d, fcntl.LOCK_EX)'
 eventually 30 "the directory is locked at home" is_locked /var/log/work
+mirror=$(on node3 pgrep -f '^cfs-home .* locks ')
+on node3 kill -KILL "$mirror"
+has_new_mirror() { on node3 pgrep -f '^cfs-home .* locks ' | grep -qvx "$mirror"; }
+eventually 30 "the program that repeats the lock runs again" has_new_mirror
+eventually 30 "the directory is locked at home again" is_locked /var/log/work
 does 'os.close(d)'
 on node1 sh -c 'exec 5</var/log/work; flock -w 30 5 && setsid -f sleep 6001 </dev/null >/dev/null 2>&1'
 does 'os.dup2(os.open("/tmp/errors", os.O_WRONLY | os.O_CREAT), 2)

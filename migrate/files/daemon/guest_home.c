@@ -95,13 +95,37 @@ static bool has_home(const struct guest *g)
 	return homefs_has(g->layers, PRIVATE_BASE);
 }
 
-void guest_mirror_locks(const struct guest *g)
-{
-	int r = !has_home(g) ? 0 : spawn(g, "locks", -1, NULL, NULL);
+struct mirror_owner {
+	struct service *svc;
+	char job[JOB_ID_MAX];
+};
 
+/* A mirror ends by itself only with its job, or if that has another one. */
+static void mirror_ended(void *ctx, int status, const char *said)
+{
+	_cleanup_free_ struct mirror_owner *owner = ctx;
+	struct guest *g = guest_by_id(owner->svc, owner->job);
+
+	(void)said;
+	if (g && status)
+		g->lacks_mirror = true;
+}
+
+void guest_mirror_locks(struct guest *g)
+{
+	struct mirror_owner *owner = has_home(g) && !g->went_to ? malloc(sizeof(*owner)) : NULL;
+	int r = owner || !has_home(g) || g->went_to ? 0 : -ENOMEM;
+
+	if (owner) {
+		owner->svc = g->svc;
+		memcpy(owner->job, g->job.id, sizeof(owner->job));
+		r = spawn(g, "locks", -1, mirror_ended, owner);
+	}
 	if (r)
-		log_warn("migrate", "the file locks of job %s do not apply on its home node: cannot start cfs-home: %s",
-			 g->job.id, strerror(-r));
+		free(owner);
+	if (r && !g->lacks_mirror)
+		log_warn("migrate", "the locks of job %s do not yet apply on its home node: cannot start cfs-home: %s", g->job.id, strerror(-r));
+	g->lacks_mirror = r;
 }
 
 int guest_mirror_locks_early(const struct guest *g)

@@ -16,8 +16,8 @@ struct rpc_req;
  * nowhere yet and is served for as long as it exists; or -errno.
  */
 int guest_mount_home(const struct guest *g, uint32_t uid);
-/* It has begun to run here. */
-void guest_mirror_locks(const struct guest *g);
+/* It has begun to run here, or has `lacks_mirror`, which this sets if that fails now or later. */
+void guest_mirror_locks(struct guest *g);
 /*
  * The same for a copy that has not run yet. Returns a pipe that gives a byte if home has taken all
  * of its locks, or -errno.

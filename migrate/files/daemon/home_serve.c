@@ -14,6 +14,7 @@
 #include "migrate/guest/context.h"
 #include "migrate/guest/quorum.h"
 #include "migrate/guest/guest.h"
+#include "migrate/files/daemon/guest_home.h"
 #include "migrate/files/daemon/home_reboot.h"
 #include "migrate/files/daemon/home_serve.h"
 #include "migrate/process/rights.h"
@@ -139,7 +140,11 @@ void home_conn_down(struct service *svc, const struct rpc_conn *conn)
 void home_tick(struct service *svc)
 {
 	struct visitor *v, *next;
+	struct guest *g;
 
+	LL_FOREACH(svc->guests, g)
+		if (g->lacks_mirror)
+			guest_mirror_locks(g);
 	watch_feeds_expire();
 	home_reboot_tick(svc);
 	LL_FOREACH_SAFE(svc->visitors, v, next)

@@ -70,13 +70,16 @@ static int note_orphan(void *ctx, uint64_t ino)
 	return 0;
 }
 
-/* The last server may have let it linger for another mount that is on the way to it. */
+/*
+ * The last server may have let it linger for another mount that is on the way to it. That holds for
+ * an open one too, because its last close may have waited for this server.
+ */
 static int note_inherited_orphan(void *ctx, uint64_t ino)
 {
 	struct volume *v = ctx;
 	struct serving *s = v->serving;
 
-	if (sessions_count(s->sessions) > 1 && !session_is_open(s->sessions, ino)) {
+	if (sessions_count(s->sessions) > 1) {
 		s->unnamed_ms = volume_now_ms(v);
 		session_linger(s->sessions, ino, volume_patience_ms(v));
 	}

@@ -68,3 +68,5 @@ timeout 1200 "$sim" --seeds "1-$((${CFS_SIM_SEEDS:-2000} / 20 + 6))" --scenario 
 timeout 1200 "$sim" --seed 15084171
 # A server stops while a member returns from a snapshot, whose last report is from before that.
 timeout 1200 "$sim" --seed 15086103
+# A failover holds up an open, and the last close of the file, whose name another machine has removed.
+timeout 1200 "$sim" --seed 504417018

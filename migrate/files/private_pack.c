@@ -18,6 +18,7 @@
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/nsec.h"
+#include "common/proc.h"
 #include "migrate/files/private.h"
 #include "migrate/files/ticks.h"
 

@@ -19,6 +19,7 @@
 
 #include "cluster/local/authors.h"
 #include "common/array.h"
+#include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/dir.h"
 #include "common/nsec.h"

@@ -16,6 +16,7 @@
 #include "common/log.h"
 #include "common/nsec.h"
 #include "common/proc.h"
+#include "migrate/files/give_back.h"
 #include "migrate/files/homefs/fs.h"
 
 #define MERGE_RETRY_MS 10000

@@ -29,7 +29,6 @@ bool pack_is_one_part(uint16_t type, const void *req)
 	case MSG_job_write:
 	case MSG_home_read:
 	case MSG_home_write:
-	case MSG_home_append:
 		return true;
 	default:
 		return false;

@@ -4,6 +4,7 @@
 #include "common/bytes.h"
 #include "fuse/kernel/inval.h"
 #include "fuse/kernel/prune.h"
+#include "fuse/kernel/walk.h"
 
 /* Without an exact count of its references, only a notification shows what the kernel has. */
 static bool kernel_has(struct fstree *t, uint64_t ino, struct vnode *in)
@@ -34,18 +35,30 @@ static void prune(struct fstree *t, uint64_t ino, uint64_t parent, struct vnode 
 		in->was_pruned = true;
 }
 
+static bool is_among(uint64_t ino, const uint64_t *inos, size_t nr)
+{
+	while (nr--)
+		if (inos[nr] == ino)
+			return true;
+	return false;
+}
+
 void referred_answer(struct fstree *t, struct wire_blob inodes, struct rpc_req *rq)
 {
 	__attribute__((cleanup(wire_writer_release))) struct wire_writer referred = { 0 };
+	uint64_t awaited[WALK_PLACES];
+	size_t nr_awaited = walks_awaited(t->walks, uv_now(t->loop), awaited);
 
 	for (size_t at = 0; at + 16 <= inodes.len; at += 16) {
 		const uint64_t ino = get_le64((const uint8_t *)inodes.p + at);
 		struct vnode *in = vnode_find(t->vnodes, ino);
 
-		if (!kernel_has(t, ino, in))
-			continue;
-		wire_put_u64(&referred, &ino);
-		prune(t, ino, get_le64((const uint8_t *)inodes.p + at + 8), in);
+		if (is_among(ino, awaited, nr_awaited)) {
+			wire_put_u64(&referred, &ino);
+		} else if (kernel_has(t, ino, in)) {
+			wire_put_u64(&referred, &ino);
+			prune(t, ino, get_le64((const uint8_t *)inodes.p + at + 8), in);
+		}
 	}
 	rpc_reply(rq, referred.err, &(struct msg_referred_rep){ wire_blob_of(&referred) });
 }

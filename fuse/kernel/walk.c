@@ -165,6 +165,19 @@ bool walk_found(struct walks *w, uint32_t thread, uint64_t dir, const char *name
 	return true;
 }
 
+size_t walks_awaited(const struct walks *w, uint64_t now_ms, uint64_t ret_inos[static WALK_PLACES])
+{
+	size_t nr = 0;
+
+	for (size_t i = 0; i < WALK_PLACES; i++) {
+		const struct walk_refusal *k = &w->refusals->places[i];
+
+		if (k->found.ino && k->fs == w->fs && now_ms < k->at_ms + FOUND_MS)
+			ret_inos[nr++] = k->found.ino;
+	}
+	return nr;
+}
+
 void walk_arrived(struct walks *w, uint32_t thread, uint64_t ino)
 {
 	const struct walk_refusal *k = refusal_of(w, thread);

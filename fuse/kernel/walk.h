@@ -52,6 +52,8 @@ void walk_refused(struct walks *w, uint32_t thread, uint64_t dir, const char *na
    thread of this node can have made. */
 bool walk_found(struct walks *w, uint32_t thread, uint64_t dir, const char *name, uint64_t now_ms,
 		struct wire_attr *ret_found);
+/* The inodes that second attempts are still to find, which must not be freed. Returns their number. */
+size_t walks_awaited(const struct walks *w, uint64_t now_ms, uint64_t ret_inos[static WALK_PLACES]);
 /* The thread goes on with INO: if that is what it was to find, the second attempt is over. No OPEN follows if it lacks the right. */
 void walk_arrived(struct walks *w, uint32_t thread, uint64_t ino);
 /* The second attempt goes on, with whatever has the name now. */

@@ -58,13 +58,13 @@ static bool fits_lost_inode(const struct history *h, size_t place, const struct 
 
 /*
  * Another machine's create has cost the open its only retry. That machine removed the file too, and the open was held up for longer than
- * a removed inode stays (docs/design/coherence.md).
+ * a removed inode stays below level 11 (docs/design/coherence.md).
  */
 static bool fits_overtaken_open(const struct history *h, size_t place, const struct call *c)
 {
 	const struct model_inode *dir = model_find(h->moments[c->earliest].model, c->ino);
 
-	if (c->status != -ESTALE || c->kind != CALL_OPEN || c->answered_us - c->called_us <= TIME_WALK_MS * MS || !dir || dir->entries[c->name])
+	if (!h->is_old || c->status != -ESTALE || c->kind != CALL_OPEN || c->answered_us - c->called_us <= TIME_WALK_MS * MS || !dir || dir->entries[c->name])
 		return false;
 	for (size_t at = c->earliest + 1; at < place; at++) {
 		const struct model_inode *then = model_find(h->moments[at].model, c->ino);

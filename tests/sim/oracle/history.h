@@ -88,6 +88,7 @@ struct history {
 	bool disks_fail; /* then a call may, too */
 	bool disks_fill; /* then any change may be refused */
 	bool mounts_stray; /* then one may be away for so long that its tenure is voided */
+	bool is_old; /* The cluster begins below the newest level. */
 	size_t nr_calls, nr_answers, nr_states, nr_line, nr_locals, nr_moments, nr_openings;
 	struct call *calls[HISTORY_MAX], *answers[HISTORY_MAX]; /* in the order of calling, and of answering */
 	struct state *states[HISTORY_MAX], *line[HISTORY_MAX];

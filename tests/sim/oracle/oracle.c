@@ -48,6 +48,7 @@ void oracle_start(struct sim *s, struct excuses excuses)
 	history->disks_fail = excuses.disks_fail;
 	history->disks_fill = excuses.disks_fill;
 	history->mounts_stray = excuses.mounts_stray;
+	history->is_old = excuses.is_old;
 	losses = excuses.losses;
 	owners_start(history, call_of);
 	repeats_start(history);

@@ -22,7 +22,7 @@ enum losses {
 /* What the faults of a seed justify. */
 struct excuses {
 	enum losses losses;
-	bool disks_fail, disks_fill, mounts_stray; /* as in struct history */
+	bool disks_fail, disks_fill, mounts_stray, is_old; /* as in struct history */
 };
 
 /* From here on all that servers and mounts do is noted. */

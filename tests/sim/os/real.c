@@ -111,6 +111,7 @@ static void start_oracle(struct run *r)
 	oracle_start(&r->sim, (struct excuses){ .losses = sc->plot == PLOT_BLACKOUT ? LOSSES_LEAST : losses,
 						.disks_fail = sc->disks || sc->full,
 						.disks_fill = sc->full,
+						.is_old = !sc->is_upgraded,
 						.mounts_stray = mounts_stray(sc) });
 }
 

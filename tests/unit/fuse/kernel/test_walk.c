@@ -45,6 +45,20 @@ Test(walk, threads_of_other_namespaces_are_not_told_apart)
 	cr_assert_not(walk_found(w, 0, 1, "a", 100, &found));
 }
 
+Test(walk, what_a_second_attempt_is_to_find_is_awaited)
+{
+	struct wire_attr found = { .ino = 10, .mode = S_IFREG };
+	uint64_t inos[WALK_PLACES];
+
+	cr_assert_eq(walks_awaited(w, 100, inos), 0);
+	walk_refused(w, 5, 1, "a", &found, 100);
+	cr_assert_eq(walks_awaited(w, 5000, inos), 1);
+	cr_assert_eq(inos[0], 10);
+	cr_assert_eq(walks_awaited(w, 10100, inos), 0, "it never came");
+	walk_arrived(w, 5, 10);
+	cr_assert_eq(walks_awaited(w, 5000, inos), 0);
+}
+
 Test(walk, second_attempt)
 {
 	struct wire_attr found = { .ino = 10, .mode = S_IFREG }, dir = { .ino = 11, .mode = S_IFDIR }, got;

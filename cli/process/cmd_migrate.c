@@ -137,8 +137,7 @@ static json_t *dry_run_json(uint32_t pid, const char *node, const struct move_wa
 		json_array_append_new(reasons, json_string(ESCAPED_PATH(line)));
 	return json_pack("{sI ss sb so sO? ss?}", "pid", (json_int_t)pid, "node",
 			 ESCAPED_PATH(node), "can_move", !answer->error, "reasons", reasons,
-			 "depends", answer->error ? NULL : w->depends,
-			 "warning",
+			 "depends", answer->error ? NULL : w->depends, "warning",
 			 !answer->error && *answer->reason ? ESCAPED_PATH(answer->reason) : NULL);
 }
 

@@ -93,7 +93,8 @@ static bool could_meet(const struct reset_case *c)
 		return false;
 	if (!(c->use & POINT_READS) && (c->has_grown || !(c->use & POINT_SEEKS)))
 		return true;
-	return !c->has_locks && (c->has_grown || (c->use & POINT_READS && c->size >= c->saved_size));
+	return !c->has_locks &&
+	       (c->has_grown || (c->use & POINT_READS && c->size >= c->saved_size));
 }
 
 enum reset_action reset_decide(const struct reset_case *c)

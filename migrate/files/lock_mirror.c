@@ -127,11 +127,9 @@ static int note_lock(void *ctx, const struct held *fd, const struct held_lock *l
 		}
 	}
 	if (spare)
-		*spare = (struct mirrored){ .id = ++m->last_id,
-					    .fd = *fd,
-					    .lock = *lock,
-					    .is_seen = true,
-					    .pin = -1 };
+		*spare = (struct mirrored){
+			.id = ++m->last_id, .fd = *fd, .lock = *lock, .is_seen = true, .pin = -1
+		};
 	else if (!m->is_full)
 		tell_user(
 			"home", fd->pid,
@@ -171,10 +169,10 @@ static void scan_process(struct mirror *m, pid_t pid)
 		struct held fd;
 
 		path[MAX(n, 0)] = 0;
-		if (path[0] == '/' && held_locks(&(struct held){ .pid = pid, .fd = atoi(e->d_name) }, NULL, NULL) &&
+		if (path[0] == '/' &&
+		    held_locks(&(struct held){ .pid = pid, .fd = atoi(e->d_name) }, NULL, NULL) &&
 		    held_fd(pid, atoi(e->d_name), &fd) && fd.has_advisory_lock && fd.nlink &&
-		    !strcmp(fd.link, path) &&
-		    is_kept_by_this_node(m, &fd))
+		    !strcmp(fd.link, path) && is_kept_by_this_node(m, &fd))
 			held_locks(&fd, note_lock, m);
 	}
 }

@@ -35,8 +35,8 @@ bool mirror_has_warned(const struct mirror_check *check, uint64_t ino);
 
 /*
  * Runs until JOB, the job's cfs-job, has ended. HOMEFS is the device of its data directories.
- * ANSWER is -1, or a pipe that gets a byte if home takes all the locks that the job has now. Returns
- * 0 or -errno, and 0 at once if the job has a mirror already.
+ * ANSWER is -1, or a pipe that gets a byte if home takes all the locks that the job has now.
+ * Returns 0 or -errno, and 0 at once if the job has a mirror already.
  */
 int lock_mirror_serve(pid_t job, uint64_t homefs, int layers, struct home_link *link,
 		      const struct mirror_checks *checks, int answer);

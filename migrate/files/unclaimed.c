@@ -72,8 +72,9 @@ static int add_with_parents(int root, struct private_file **table, const char *p
 static void remove_file(int root, const struct wire_pfile *f)
 {
 	char above[PATH_MAX];
-	_cleanup_close_ int dir = private_parent(f->path, above) ? private_open(root, above, O_PATH) :
-								   -1;
+	_cleanup_close_ int dir = private_parent(f->path, above) ?
+					  private_open(root, above, O_PATH) :
+					  -1;
 
 	unlinkat(dir, basename(f->path), S_ISDIR(f->mode) ? AT_REMOVEDIR : 0);
 }
@@ -101,9 +102,10 @@ bool unclaimed_remove(struct private_base *list, char *ret_text, size_t size)
 	FOREACH_BACKWARDS(list->files, e)
 		if (top_of(list->files, &e->f)->mark)
 			remove_file(root, &e->f);
-	format_line(ret_text, size,
-		    "the restart had brought back /%.400s%s, which the process has not used and may "
-		    "not have made: if you need %s, see %s",
-		    first, nr > 1 ? " and other files" : "", nr > 1 ? "them" : "it", dir);
+	format_line(
+		ret_text, size,
+		"the restart had brought back /%.400s%s, which the process has not used and may "
+		"not have made: if you need %s, see %s",
+		first, nr > 1 ? " and other files" : "", nr > 1 ? "them" : "it", dir);
 	return true;
 }

@@ -28,7 +28,8 @@
 #include "migrate/process/held.h"
 #include "migrate/process/tree.h"
 
-/* A struct authorship. Its mtime is 0 while the watch lasts, and old_size is the size at its end. */
+/* A struct authorship. Its mtime is 0 while the watch lasts, and old_size is the size at its end.
+ */
 #define RECORD "trusted.cfs.writers"
 /* Has a file for each author. That is empty until the job has ended, and then has the date. */
 #define ENDS_DIR "/run/cfs/ends"
@@ -273,7 +274,8 @@ enum writers writers_of(int file, uint32_t author, uint64_t end_ns, const struct
 		return WRITERS_UNKNOWN;
 	/* The watch has lasted until the node went down. */
 	if (!a.mtime)
-		return a.began < boot_ns() && now->ctime < boot_ns() ? WRITERS_JOB : WRITERS_UNKNOWN;
+		return a.began < boot_ns() && now->ctime < boot_ns() ? WRITERS_JOB :
+								       WRITERS_UNKNOWN;
 	if (a.mtime == now->mtime && a.old_size == now->size)
 		return WRITERS_JOB;
 	return a.mtime == saved->mtime && a.old_size == saved->size && now->ctime > end_ns ?

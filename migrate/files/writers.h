@@ -16,7 +16,8 @@
  */
 int writers_watch(uint32_t author, pid_t first, const char *paths, size_t len);
 
-/* When did the job, which was saved at SAVED_NS with this node's files, end? UINT64_MAX: unknown. */
+/* When did the job, which was saved at SAVED_NS with this node's files, end? UINT64_MAX: unknown.
+ */
 uint64_t writers_job_end(uint32_t author, uint64_t saved_ns);
 
 enum writers { WRITERS_UNKNOWN, WRITERS_JOB, WRITERS_OTHERS };

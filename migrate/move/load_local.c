@@ -110,9 +110,9 @@ int load_local_open(struct load_local *all)
 /* CRIU opens it as root. */
 static bool may_use(const struct load_local *all, const struct wire_pfile *now, unsigned use)
 {
-	const int want = S_ISDIR(now->mode) ? X_OK :
-					      (use & POINT_READS ? R_OK : 0) |
-						      (use & USE_WRITES ? W_OK : 0);
+	const int want = S_ISDIR(now->mode) ?
+				 X_OK :
+				 (use & POINT_READS ? R_OK : 0) | (use & USE_WRITES ? W_OK : 0);
 	_cleanup_close_ int at = now->uid == all->user->uid ? -1 : find(all, now->path, want);
 
 	return now->uid == all->user->uid || at >= 0;
@@ -223,9 +223,11 @@ int load_local_judge(struct load_local *all)
 					writers_job_end(author, all->saved_ns) :
 					UINT64_MAX;
 
-	FOREACH_FILE(all, f) {
+	FOREACH_FILE(all, f)
+	{
 		const mode_t mode = f->saved->f.mode;
-		/* CRIU binds a socket itself. A device stands for a name that the job had removed. */
+		/* CRIU binds a socket itself. A device stands for a name that the job had removed.
+		 */
 		const int r = S_ISSOCK(mode) || S_ISCHR(mode) ? 0 : judge(all, f, end_ns);
 
 		all->path = f->saved->f.path;
@@ -248,7 +250,8 @@ static int make_missing(void *ctx)
 	struct load_local *all = ctx;
 	int r = 0;
 
-	FOREACH_FILE(all, f) {
+	FOREACH_FILE(all, f)
+	{
 		struct private_entry e = *f->saved;
 
 		if (r || (!f->is_missing && !f->old_version))
@@ -286,7 +289,9 @@ static int reset_file(struct load_local *all, const struct local_file *f)
 	all->replaced = all->path;
 	if (!is_cut)
 		r = ftruncate(file, 0) ? -errno : private_entry_write(f->first->saved, file);
-	return r ?: reset_cut(file, &(struct reset_point){ .size = saved->size, .mtime = saved->mtime });
+	return r     ?:
+		       reset_cut(file, &(struct reset_point){ .size = saved->size,
+							      .mtime = saved->mtime });
 }
 
 static uint64_t hash_of(const struct wire_pfile *f, bool is_linked)
@@ -311,7 +316,8 @@ static int accept_held(struct load_local *all, struct local_file *f, const struc
 		return r ?: LOAD_LOCAL_TAKEN;
 	f->held = now.f;
 	for (int is_linked = 0; is_linked < 2; is_linked++)
-		file_uses_replace(uses, hash_of(&f->saved->f, is_linked), hash_of(&now.f, is_linked));
+		file_uses_replace(uses, hash_of(&f->saved->f, is_linked),
+				  hash_of(&now.f, is_linked));
 	/* Only root could restart it, and home opens the file again for it if the job is away. */
 	if (!all->user->uid && all->base.origin.uid && !now.f.uid && S_ISREG(now.f.mode))
 		data_dirs_grant(&all->dirs, now.f.ino, now.f.btime,
@@ -343,12 +349,11 @@ static int sync_made(const struct load_local *all)
 	bool has_made[PRIVATE_DIRS] = { false };
 
 	FOREACH_FILE(all, f)
-		if (f->is_made && private_dir_of(f->saved->f.path) >= 0)
-			has_made[private_dir_of(f->saved->f.path)] = true;
+	if (f->is_made && private_dir_of(f->saved->f.path) >= 0)
+		has_made[private_dir_of(f->saved->f.path)] = true;
 	for (int i = 0; i < PRIVATE_DIRS; i++) {
-		_cleanup_close_ int dir = has_made[i] ?
-						  private_open(all->root, private_dirs[i], O_RDONLY) :
-						  -1;
+		_cleanup_close_ int dir =
+			has_made[i] ? private_open(all->root, private_dirs[i], O_RDONLY) : -1;
 
 		if (dir >= 0 && syncfs(dir))
 			return -errno;
@@ -360,7 +365,8 @@ int load_local_put_back(struct load_local *all, const struct wire_blob *uses)
 {
 	int r = all->archive.nr ? rights_use(all->user, make_missing, all) : 0;
 
-	FOREACH_FILE(all, f) {
+	FOREACH_FILE(all, f)
+	{
 		const char *path = f->saved->f.path;
 
 		if (!r && f->action)
@@ -370,7 +376,7 @@ int load_local_put_back(struct load_local *all, const struct wire_blob *uses)
 		if (!r && f->first->use & USE_WRITES)
 			r = wire_put_bytes(&all->written, path, strlen(path) + 1);
 	}
-	return r		?:
+	return r		      ?:
 		       sync_made(all) ?:
 		       image_edit(all->cluster->images_path, "files.img", &file_entry__descriptor,
 				  fit_image, all);
@@ -393,7 +399,8 @@ int load_local_pack(struct load_local *all, bool is_away)
 	_cleanup_close_ int archive = -1;
 	int r = 0;
 
-	FOREACH_FILE(all, f) {
+	FOREACH_FILE(all, f)
+	{
 		const char *path = f->old_version ?: f->saved->f.path;
 		_cleanup_close_ int at = is_away && !r ? find(all, path, R_OK) : -1;
 		struct private_version now;
@@ -411,9 +418,9 @@ int load_local_pack(struct load_local *all, bool is_away)
 	    (archive = openat(images, PRIVATE_ARCHIVE, O_WRONLY | O_CREAT | O_CLOEXEC, 0600)) < 0)
 		return r ?: -errno;
 	private_sort(&shm);
-	return private_pack(all->root, shm, archive)	       ?:
-	       private_base_write(images, &all->base.origin, shm) ?:
-								    homefs_store_wanted(images, &wanted);
+	return private_pack(all->root, shm, archive)			  ?:
+		       private_base_write(images, &all->base.origin, shm) ?:
+		       homefs_store_wanted(images, &wanted);
 }
 
 /* The process then holds an old version as it would without the restart: as a removed file. */
@@ -422,7 +429,8 @@ static int remove_old_versions(void *ctx)
 	const struct load_local *all = ctx;
 	char above[PATH_MAX];
 
-	FOREACH_FILE(all, f) {
+	FOREACH_FILE(all, f)
+	{
 		_cleanup_close_ int dir = f->old_version && private_parent(f->old_version, above) ?
 						  private_open(all->root, above, O_PATH) :
 						  -1;
@@ -442,7 +450,8 @@ void load_local_finish(struct load_local *all, const char *job)
 	if (!all->files)
 		return;
 	rights_use(all->user, remove_old_versions, all);
-	FOREACH_FILE(all, f) {
+	FOREACH_FILE(all, f)
+	{
 		const char *path = f->saved->f.path;
 		const struct local_file *dir = private_parent(path, above) ? file_at(all, above) :
 									     NULL;

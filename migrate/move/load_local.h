@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * The local files in a checkpoint. A restart puts them into the real directories of the node that
- * it is asked on, by the rule of migrate/dump/reset.h. That node is the job's home from then on, and
- * the rest of the restart is like a first move from there. For a worker.
+ * it is asked on, by the rule of migrate/dump/reset.h. That node is the job's home from then on,
+ * and the rest of the restart is like a first move from there. For a worker.
  */
 #ifndef CFS_MIGRATE_MOVE_LOAD_LOCAL_H
 #define CFS_MIGRATE_MOVE_LOAD_LOCAL_H

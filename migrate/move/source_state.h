@@ -31,8 +31,10 @@ struct source {
 	char job[JOB_ID_MAX];
 	uint32_t home, moves;
 	bool whole; /* the tree is all of a guest, its cfs-job goes along */
-	bool is_supervised; /* it is a checkpoint of cfs run --resume, which saves the local files */
-	bool as_copies; /* it is no move, so its local files are saved (migrate/files/daemon/dirs.h) */
+	bool is_supervised; /* it is a checkpoint of cfs run --resume, which saves the local files
+			     */
+	bool as_copies; /* it is no move, so its local files are saved (migrate/files/daemon/dirs.h)
+			 */
 	bool left; /* cfs-job was told JOB_LEAVE */
 	bool restarted;
 	bool is_vm; /* the transfer `vm` does the work of CRIU */

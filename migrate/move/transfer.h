@@ -130,7 +130,8 @@ struct target_transfers {
 
 /* ---- for a transfer ---- */
 
-/* A node of an older version lacks the last. Known from SOURCE_STAGE_CHECK on, and only in a move. */
+/* A node of an older version lacks the last. Known from SOURCE_STAGE_CHECK on, and only in a move.
+ */
 bool transfer_is_at_target(const struct source *s, enum transfer_id id);
 void source_stage_hold(struct source *s);
 /* May free S. */

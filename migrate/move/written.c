@@ -59,8 +59,8 @@ void written_explain(int status, const struct job_packet *rep, char ret_reason[R
 static void listed(void *ctx, int status, const struct job_packet *rep, int fd)
 {
 	struct source *s = ctx;
-	const int r = status ? 0 :
-			       images_write(s->images_path, WRITTEN_IMAGE, 0, rep->data, rep->len[0]);
+	const int r =
+		status ? 0 : images_write(s->images_path, WRITTEN_IMAGE, 0, rep->data, rep->len[0]);
 
 	(void)fd;
 	if (r)

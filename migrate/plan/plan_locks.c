@@ -155,8 +155,7 @@ static bool is_local(const struct plan_conf *conf, const struct plan_devs *devs,
 		     const struct held *h)
 {
 	/* The private files of a job that has moved or resumes concern only that job. */
-	if (conf->relay &&
-	    (devs->saved.len || (devs->homefs && h->dev != devs->homefs)) &&
+	if (conf->relay && (devs->saved.len || (devs->homefs && h->dev != devs->homefs)) &&
 	    plan_is_private(devs, h))
 		return false;
 	if (S_ISREG(h->mode) && plan_devs_has(devs, h->dev))

@@ -100,9 +100,10 @@ static const char *find_obstacle(const struct plan_devs *devs, const struct tree
 				 struct watch *w, bool is_forwarded)
 {
 	if (!is_forwarded)
-		return watch_is_on_open_file(w) ? NULL :
-						  "a checkpoint can hold only a watch on an open file: "
-						  "put it on /cluster, or let the program poll";
+		return watch_is_on_open_file(w) ?
+			       NULL :
+			       "a checkpoint can hold only a watch on an open file: "
+			       "put it on /cluster, or let the program poll";
 	if (!w->path)
 		return plan_watch_is_modest(w) ?
 			       NULL :

@@ -135,7 +135,9 @@ static int describe(struct run_spec *spec, char **command, const struct resume_d
 		r = -errno;
 	if (!r && start->in.kind == STDFD_RELAY)
 		r = spool_input(d) ?: use_spool(&start->in, d, "stdin", O_RDONLY);
-	r = r ?: redirect_output(&start->out, d, "stdout") ?: redirect_output(&start->err, d, "stderr");
+	r = r						      ?:
+		    redirect_output(&start->out, d, "stdout") ?:
+		    redirect_output(&start->err, d, "stderr");
 	return r || !d->notice ? r : give_notice(start, d);
 }
 

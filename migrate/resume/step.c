@@ -134,7 +134,8 @@ static bool parse(int argc, char **argv, struct step *s)
 	};
 
 	opterr = 0;
-	for (int c; (c = getopt_long(argc, argv, "+n:N:c:D:o:e:J:m:w:K::Qu", options, NULL)) >= 0;) {
+	for (int c;
+	     (c = getopt_long(argc, argv, "+n:N:c:D:o:e:J:m:w:K::Qu", options, NULL)) >= 0;) {
 		if (c == '?' || (c == 'E' && strcasecmp(optarg, "ALL") != 0) ||
 		    (c == 'P' && !is_one(optarg)) || (c == 'w' && !is_own_node(s, optarg)))
 			return false;

@@ -94,7 +94,8 @@ static uint64_t age_of(const struct source *s)
 	uint64_t age_ns = proc_age_ns(first->start);
 
 	for (size_t i = 0; times && i < times->nr; i++)
-		if (!times->v[i].task.is_thread && times->v[i].task.id == first->pid && times->v[i].task.start_ticks == first->start)
+		if (!times->v[i].task.is_thread && times->v[i].task.id == first->pid &&
+		    times->v[i].task.start_ticks == first->start)
 			age_ns += (first->start - (uint64_t)times->v[i].birth_ticks) * DIRS_TICK_NS;
 	return age_ns;
 }

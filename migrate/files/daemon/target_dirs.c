@@ -220,8 +220,8 @@ int target_dirs_unpack(struct target *t, int images, int layers)
 	if (r || !state_of(t) || !state_of(t)->is_away)
 		return r;
 	return private_base_write(layers, &base.origin, base.files) ?:
-	       keep_wanted(images, layers)			    ?:
-								      private_unpack(layers, archive, 07777);
+		       keep_wanted(images, layers)		    ?:
+		       private_unpack(layers, archive, 07777);
 }
 
 void target_dirs_check(struct target *t)

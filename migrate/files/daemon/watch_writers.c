@@ -52,8 +52,9 @@ void watch_writers_serve(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, c
 	struct service *svc = ctx;
 	_cleanup_close_ int paths = memfd_create("paths", MFD_CLOEXEC);
 	const struct spawn_options o = {
-		SPAWN_ARGS("cfs-home", svc->conf.state_dir, service_node_name(svc, svc->conf.node_id),
-			   "writers", SPAWN_NUMBER("%u", req->first), SPAWN_NUMBER("%u", req->author)),
+		SPAWN_ARGS("cfs-home", svc->conf.state_dir,
+			   service_node_name(svc, svc->conf.node_id), "writers",
+			   SPAWN_NUMBER("%u", req->first), SPAWN_NUMBER("%u", req->author)),
 		SPAWN_FDS(-1, -1, STDERR_FILENO, paths),
 		.is_detached = true,
 		.exited = begun,

@@ -6,7 +6,8 @@
 #include "common/cleanup.h"
 #include "migrate/files/home.h"
 
-/* ---- A job that 0.4.0 has restarted reads home's files with these, and outlives an upgrade. ---- */
+/* ---- A job that 0.4.0 has restarted reads home's files with these, and outlives an upgrade. ----
+ */
 
 static int look(struct home *h, const struct msg_home_look_req *req)
 {

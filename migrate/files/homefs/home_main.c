@@ -198,8 +198,7 @@ int main(int argc, char **argv)
 							&base.origin, link });
 	else if (!r)
 		r = lock_mirror_serve(atoi(argv[4]), homefs_device(atoi(argv[4])), LAYERS_FD, link,
-				      &unshared_checks,
-				      !strcmp(argv[3], "locks") ? -1 : OTHER_FD);
+				      &unshared_checks, !strcmp(argv[3], "locks") ? -1 : OTHER_FD);
 	if (r)
 		log_error("home", "%s: %s", argv[3], strerror(-r));
 	home_link_free(link);

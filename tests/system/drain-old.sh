@@ -61,5 +61,7 @@ on node2 sh -c 'rm /tmp/input /run/cfs/shutting-down; cat /proc/sys/kernel/rando
 	mount --bind /run/boot /proc/sys/kernel/random/boot_id'
 lab start node2
 on node1 touch /cluster/w/go
-eventually 90 "the reader misses its file" on node1 grep -q 'No such file' /cluster/w/result
+eventually 90 "the reader has tried" on node1 test -s /cluster/w/result
+said=$(on node1 cat /cluster/w/result)
+[[ $said == *"No such file"* ]] || fail "the reader does not miss its file: $said"
 eventually 120 "the writer ends" has_ended node3 writer

@@ -62,7 +62,8 @@ scene_no_quorum()
 scene_flapping()
 {
 	cfs notify set --after 10s >/dev/null
-	for _ in 1 2 3 4 5; do
+	# The node counts as down for about three seconds of each round, and the surveys see two of them.
+	for _ in {1..8}; do
 		lab crash node3
 		sleep 4
 		lab start node3

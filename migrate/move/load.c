@@ -32,7 +32,7 @@
 #include "migrate/move/author.h"
 #include "migrate/move/cpu_check.h"
 #include "migrate/dump/former_groups.h"
-#include "migrate/move/load_local.h"
+#include "migrate/files/daemon/load_local.h"
 #include "migrate/move/substitutes.h"
 #include "migrate/plan/files.h"
 #include "migrate/dump/images.h"

@@ -4,8 +4,8 @@
  * it is asked on, by the rule of migrate/dump/reset.h. That node is the job's home from then on,
  * and the rest of the restart is like a first move from there. For a worker.
  */
-#ifndef CFS_MIGRATE_MOVE_LOAD_LOCAL_H
-#define CFS_MIGRATE_MOVE_LOAD_LOCAL_H
+#ifndef CFS_MIGRATE_LOAD_LOCAL_H
+#define CFS_MIGRATE_LOAD_LOCAL_H
 
 #include "migrate/files/homefs/data_dirs.h"
 #include "migrate/files/private.h"

@@ -35,6 +35,7 @@ install_programs node3 "$stage/0.1.0"
 for node in node1 node2 node3; do lab start $node; done
 eventually 60 "three replicas are in sync" copies_in_sync node1 3
 on node2 sh -c 'install -d -o 1234 /cluster/w; echo input >/tmp/input; chown 1234 /tmp/input'
+sleep 0.2 # A file that is as young as the job counts as its own, and would survive the reboot.
 send_away node1 reader 'until [ -e go ]; do sleep 1; done; cat /tmp/input 2>&1' '>>result'
 send_away node3 writer 'while echo more; do sleep 1; done' '| cat'
 

@@ -272,18 +272,34 @@ static bool link_to_other_name(const struct put *p)
 	return has_sum(fd, p->now->size, p->sum) && !linkat(AT_FDCWD, FD_PATH(fd), p->spool->dir, p->name, AT_SYMLINK_FOLLOW);
 }
 
+/* An extended attribute, such as that of writers.h, changes the ctime too. Home keeps those, so the contents decide. */
+static struct wire_pfile base_of(const struct put *p, int at)
+{
+	const struct wire_pfile *home = &p->home.f;
+	struct wire_pfile redated = *p->base;
+	_cleanup_close_ int fd = -1;
+
+	redated.ctime = home->ctime;
+	if (S_ISREG(home->mode) && home->ctime != p->base->ctime && home->mode == redated.mode && home->gid == redated.gid &&
+	    private_is_unchanged(&redated, home))
+		fd = private_reopen(at, O_RDONLY);
+	return has_sum(fd, home->size, redated.sum) ? redated : *p->base;
+}
+
 /* -EEXIST: it needs another name. */
 static int put_as_named(struct put *p)
 {
 	_cleanup_close_ int at = find(p, p->name);
 	bool is_dir = S_ISDIR(p->now->mode);
 	int r = at < 0 ? -errno : private_stat(at, "", p->path, &p->home);
+	struct wire_pfile base;
 
 	if (r && r != -ENOENT)
 		return r;
 	if (r)
 		p->home.f = (struct wire_pfile){ 0 };
-	switch (put_back_of(p->base, p->now, &p->home.f, likeness_of(p, at))) {
+	base = base_of(p, at);
+	switch (put_back_of(&base, p->now, &p->home.f, likeness_of(p, at))) {
 	case PUT_NOTHING:
 		if (is_dir && private_is_unchanged(p->base, &p->home.f) && private_mark(p->base, 0) != private_mark(p->now, 0))
 			set_attributes(at, p->now);

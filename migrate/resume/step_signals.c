@@ -18,7 +18,7 @@
 
 enum { END_WAIT_MS = 2000 };
 
-/* srun's messages would land in the job's output. */
+/* srun's messages would land in the job's output. --mem=0 leaves all memory to the other steps. */
 static _Noreturn void run_step(const struct resume_dir *d, int sock)
 {
 	sigset_t none;
@@ -32,7 +32,8 @@ static _Noreturn void run_step(const struct resume_dir *d, int sock)
 	close_range(3, ~0U, 0);
 	unsetenv("SLURM_LABELIO");
 	execlp("srun", "srun", "--overlap", "--nodes=1", "--ntasks=1", "--cpus-per-task=1",
-	       "--gres=none", "--mpi=none", "--chdir=/", "--job-name=" STEP_SIGNALS_PROGRAM,
+	       "--mem=0", "--gres=none", "--mpi=none", "--chdir=/",
+	       "--job-name=" STEP_SIGNALS_PROGRAM,
 	       PATH_JOIN(d->path, "cfs-bin/" STEP_SIGNALS_PROGRAM), NULL);
 	_exit(127);
 }

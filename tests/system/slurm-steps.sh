@@ -63,19 +63,12 @@ submit preempted 3s "$TWO_TASKS; cat part.* >>result" --ntasks 2 --nodelist node
 submit stepless 1h "echo start >>result; $PAUSE; echo end >>result" --nodelist node2
 submit warned 1h "#SBATCH --time=60 --signal=B:USR1@3600
 	trap 'echo warned >>result' USR1; $PAUSE; echo end >>result" --nodelist node1
-TASK="srun -w \$SLURM_JOB_NODELIST sh -c 'trap \"echo got >>result\" USR1; $PAUSE; echo \$SLURM_STEP_NODELIST >>result' 2>/dev/null"
-submit task-signalled 1h "$TASK" --nodelist node1
-submit task-warned 1h "#SBATCH --time=60 --signal=USR1@3570
-	$TASK" --nodelist node1
 submit signalled 1h "echo start >>result; trap 'scontrol requeuehold \$SLURM_JOB_ID' USR1
 	($PAUSE; echo whole >part) & wait; sleep 5; cat part >>result" --nodelist node1
 submit tasks 1h 'srun -c 2 printenv SLURM_PROCID | sort >result
 	for i in a b; do srun -n 1 -o logs/all echo $i; done; cat logs/all >>result
 	srun -n 2 sh -c "exit 3"; echo $? >>result
 	srun -n 2 sh -c "touch began; sleep 600" & until [ -e began ]; do sleep 0.5; done; kill $!; wait' --exclusive --nodelist node3
-submit tidy 1h "echo start >>../tidy.starts; find /cluster/ada -maxdepth 1 -name '.cfs*' >../tidy.seen; cd ..; mv tidy tidy.old; rm -r tidy.old
-	mkdir tidy; cd tidy; $PAUSE; cat ../tidy.starts ../tidy.seen >result" --nodelist node1 --output ../tidy.said
-submit robbed 1h "echo start >>result; $PAUSE; rm waits go; $PAUSE" --nodelist node1 --open-mode truncate
 submit reader 1h 'for i in $(seq 20); do echo line; grep -c ^line said >>result; done' --nodelist node1
 
 step "a script finds all its output in Slurm's file"
@@ -97,6 +90,13 @@ for name in requeued direct direct-later signalled; do restart $name; done
 for name in requeued preempted; do must_give $name "start whole whole"; done
 must_give stepless "start end"
 for name in preempted stepless; do ! has ".cfs-resume-${jobs[$name]}-*" || fail "the directory of $name stays"; done
+TASK="srun -w \$SLURM_JOB_NODELIST sh -c 'trap \"echo got >>result\" USR1; $PAUSE; echo \$SLURM_STEP_NODELIST >>result' 2>/dev/null"
+submit task-signalled 1h "$TASK" --nodelist node2
+submit task-warned 1h "#SBATCH --time=60 --signal=USR1@3570
+	$TASK" --nodelist node2
+submit tidy 1h "echo start >>../tidy.starts; find /cluster/ada -maxdepth 1 -name '.cfs*' >../tidy.seen; cd ..; mv tidy tidy.old; rm -r tidy.old
+	mkdir tidy; cd tidy; $PAUSE; cat ../tidy.starts ../tidy.seen >result" --nodelist node2 --output ../tidy.said
+submit robbed 1h "echo start >>result; $PAUSE; rm waits go; $PAUSE" --nodelist node2 --open-mode truncate
 
 step "a script that calls Slurm's srun by its path is stopped if it may lack a step's result"
 for name in direct direct-later; do
@@ -133,7 +133,7 @@ must_give warned end
 
 eventually 90 "the tasks' warning has caused a save" has ".cfs-resume-${jobs[task-warned]}-*/checkpoint"
 as_ada touch task-warned/go
-must_give task-warned node1
+must_give task-warned node2
 
 step "a task that runs in place gets the signals for the job's steps"
 has_signal_step() { [[ $(as_ada squeue -h -s -j "${jobs[task-signalled]}" -o %j) == *cfs-signals* ]]; }
@@ -141,7 +141,7 @@ eventually 30 "the job has its step" has_signal_step
 as_ada scancel --signal USR1 "${jobs[task-signalled]}"
 eventually 30 "the task has got the signal" has task-signalled/result
 as_ada touch task-signalled/go
-must_give task-signalled "got node1"
+must_give task-signalled "got node2"
 
 step "cfs saved keeps the checkpoints of a heterogeneous job, and of another Slurm cluster"
 eventually 90 "the job waits" has parts/waits

@@ -32,7 +32,8 @@ submit() # NAME FIRST-LINE SCRIPT [VARIABLE=VALUE...]
 hold() # NAME
 {
 	# This version of Slurm removes /tmp before the last save, so the job needs an earlier one.
-	eventually 150 "$1 has a checkpoint" as_ada sh -c "test -e $1/waits -a .cfs-resume-${jobs[$1]}-*/checkpoint -nt $1/waits"
+	eventually 150 "$1 has a checkpoint" as_ada sh -c \
+		"test -e $1/waits && find $1/saved/checkpoint .cfs-resume-${jobs[$1]}-*/checkpoint -prune -newer $1/waits 2>/dev/null | grep -q ."
 	as_ada scontrol requeuehold "${jobs[$1]}"
 	eventually 150 "$1 is saved" is_in_state "$1" PENDING
 	as_ada mkdir "$1/go"

@@ -18,6 +18,9 @@
 #include "common/cleanup.h"
 #include "common/log.h"
 
+/* So the kernel marks a name that it has dropped already, and that is still in use. */
+#define MARK " (deleted)"
+
 static bool read_path(int fd, char ret_path[PATH_MAX])
 {
 	char link[48];
@@ -66,27 +69,30 @@ static void drop_if_removed(int dir, const char *path)
 		look_up(up, strrchr(path, '/') + 1);
 }
 
-/* False: PATH is not in that directory. */
+static bool seems_dropped(const char *path)
+{
+	size_t len = strlen(path);
+
+	return len >= sizeof(MARK) && !strcmp(path + len - (sizeof(MARK) - 1), MARK);
+}
+
+/* False: PATH is not in that directory. A directory's mark is not in the paths below it. */
 static bool drop_from(uint64_t parent, const char *path)
 {
 	_cleanup_close_ int dir = parent ? fuse_handle_open(AT_FDCWD, parent) : -1;
 	char dir_path[PATH_MAX];
-	const char *name = read_path(dir, dir_path) ? below(path, dir_path) : NULL;
+	const char *name;
 
+	if (!read_path(dir, dir_path))
+		return false;
+	if (!below(path, dir_path) && seems_dropped(dir_path))
+		dir_path[strlen(dir_path) - strlen(MARK)] = '\0';
+	name = below(path, dir_path);
 	if (!name || strchr(name, '/'))
 		return false;
 	look_up(dir, name);
 	drop_if_removed(dir, dir_path);
 	return true;
-}
-
-/* So the kernel marks a name that it has dropped already, and that is still in use. */
-static bool seems_dropped(const char *path)
-{
-	static const char mark[] = " (deleted)";
-	size_t len = strlen(path);
-
-	return len >= sizeof(mark) && !strcmp(path + len - (sizeof(mark) - 1), mark);
 }
 
 /* The file is closed again, because a name that is in use does not go with its directory. */

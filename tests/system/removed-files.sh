@@ -48,6 +48,15 @@ step "they go with the bind mounts"
 on node2 umount /run/here /run/there /run/owned /run/unread
 eventually 60 "their inodes are free" has_inodes "$empty"
 
+step "so does one whose directory had lost its name in that kernel before"
+sh_on node3 'mkdir d/renamed; echo old >d/renamed/f'
+sh_on node2 'touch /run/renamed; mount --bind d/renamed/f /run/renamed'
+sh_on node3 'mv d/renamed d/moved'
+sh_on node2 'test ! -e d/renamed'
+sh_on node3 'rm -r d/moved'
+on node2 umount /run/renamed
+eventually 60 "their inodes are free" has_inodes "$empty"
+
 step "names in the kernels' caches keep nothing, and neither does a watch"
 sh_on node1 'for i in $(seq 100); do echo text >d/$i; done; ln d/1 d/link; ln d/1 d/another; ln -s 1 d/symlink
 	mkdir -p d/tree/deep; cp d/?? d/tree/deep; ln d/3 d/tree/link'

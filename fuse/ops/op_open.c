@@ -270,8 +270,8 @@ static void answer_open(struct request *rq, struct vnode *in, const struct wire_
 	in->nr_mappable += mappable;
 	in->nr_writers += !!(open_flags(flags) & OPEN_WRITE);
 	in->mapped.is_bypassed |= rq->fi.flags & (O_APPEND | O_DIRECT) && open_flags(rq->fi.flags) & OPEN_WRITE;
-	/* The kernel will not tell of reads from the pages that it keeps. */
-	if (!made && rq->fi.keep_cache && open_flags(rq->fi.flags) & OPEN_READ)
+	/* The kernel will not tell of reads from the pages that it keeps, or from an empty file. */
+	if (!made && (rq->fi.keep_cache || !in->kernel_size) && open_flags(rq->fi.flags) & OPEN_READ)
 		atime_note_open(t, in->ino, rq->fi.flags);
 	if (!(made ? reply_create(rq, made) : reply_open(rq))) {
 		in->nr_mappable -= mappable;

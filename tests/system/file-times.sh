@@ -58,6 +58,10 @@ os.chmod(fd, 0o600)
 open("/cluster/f").read()
 print(os.fstat(fd).st_atime_ns > os.fstat(fd).st_ctime_ns)')" True
 
+step "so does a read of an empty file, of which the kernel says nothing"
+sh_on node2 ': >empty; touch -d "40 days ago" empty; cfs sync'
+must_be "the old files" "$(sh_on node1 'cat empty; find empty -atime +30')" ""
+
 old_files() { sh_on "$1" 'find scratch -type f -atime +30 | wc -l'; }
 has_old_files() { (($(old_files "$1") == $2)); }
 make_old() { sh_on node3 'touch -d "40 days ago" scratch/*'; }

@@ -60,6 +60,8 @@ def space_fill(w):
     rules.await_healthy(w)
     w.change(fs, [("create", name, WRITER)])
     crowd_disks(w)
+    for each in w.model.filesystems:  # With pack=auto, a filesystem packs while it is short of space.
+        each.was_packed |= each.settings.get("pack") != "off"
     shown = steady_available(w, fs)
     before = free_on_disks(w)
     size = int(0.9 * shown)

@@ -754,7 +754,8 @@ Test(service, unlinked_file_lives_while_open_also_after_failover)
 	cr_assert_eq(append_at(c, next(c), ino, "!", &off), 0);
 	cr_assert_str_eq(content(c, ino), "still here!");
 	cr_assert_eq(release(c, ino), 0);
-	cr_assert_eq(getattr(c, ino, &a), -ESTALE, "nobody holds it");
+	cr_assert_eq(getattr(d, ino, &a), 0, "the failover may have held up an open");
+	UNTIL(w, getattr(c, ino, &a) == -ESTALE);
 	world_free(w);
 }
 

@@ -22,7 +22,7 @@
 #include "common/log.h"
 #include "common/nsec.h"
 #include "common/proc.h"
-#include "migrate/move/author.h"
+#include "migrate/files/author.h"
 #include "migrate/move/load_files.h"
 #include "migrate/plan/files.h"
 #include "migrate/plan/replaced.h"

@@ -7,7 +7,7 @@
 #include "common/bytes.h"
 #include "common/file.h"
 #include "migrate/dump/reset.h"
-#include "migrate/move/author.h"
+#include "migrate/files/author.h"
 #include "migrate/move/source_state.h"
 #include "migrate/move/target_state.h"
 

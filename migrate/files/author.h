@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Tells the mounts whose changes count as those of a saved job (cluster/local/authors.h). Blocking.
  */
-#ifndef CFS_MIGRATE_MOVE_AUTHOR_H
-#define CFS_MIGRATE_MOVE_AUTHOR_H
+#ifndef CFS_MIGRATE_FILES_AUTHOR_H
+#define CFS_MIGRATE_FILES_AUTHOR_H
 
 #include "cluster/local/authors.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "migrate/files/daemon/load_local.h"
+#include "migrate/move/load_local.h"
 
 #include <fcntl.h>
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "migrate/move/author.h"
+#include "migrate/files/author.h"
 
 #include <errno.h>
 #include <stdio.h>

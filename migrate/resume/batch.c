@@ -34,7 +34,7 @@ char **batch_find_script(char **command)
 static int provide_srun(const struct resume_dir *d)
 {
 	static const char *const names[] = { "cfs-bin/srun", "cfs-bin/sbcast",
-					     "cfs-bin/" STEP_SIGNALS_PROGRAM };
+					     ("cfs-bin/" STEP_SIGNALS_PROGRAM) };
 	_cleanup_free_ char *path = NULL;
 	char self[PATH_MAX];
 

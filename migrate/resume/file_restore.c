@@ -422,6 +422,18 @@ static int restore_local(struct restoring *s, const struct job_file *f,
 	return r == -EEXIST && S_ISDIR(f->saved.mode) ? TAKEN : r ?: claim(s, f);
 }
 
+/* The tasks of an array put a directory back at the same time, and only one of them creates it. */
+static int restore_local_or_join(struct restoring *s, const struct job_file *f,
+				 const struct wire_pfile *now)
+{
+	const int r = restore_local(s, f, now);
+	struct private_version v;
+
+	if (r != TAKEN || now->mode || job_file_stat(f->path, &v))
+		return r;
+	return restore_local(s, f, &v.f);
+}
+
 static int close_directory(struct restoring *s, const struct job_file *f,
 			   const struct wire_pfile *now)
 {
@@ -489,7 +501,7 @@ static int restore_all(struct restoring *s)
 	s->is_trial = true;
 	r = r ?: for_each(s, &s->saved, 0, restore_shared);
 	s->is_trial = false;
-	r = r ?: for_each(s, &s->saved, FILE_LOCAL, restore_local);
+	r = r ?: for_each(s, &s->saved, FILE_LOCAL, restore_local_or_join);
 	r = r ?: for_each(s, &s->saved, 0, restore_shared);
 	file_table_sort(&s->saved, true);
 	r = r ?: for_each(s, &s->saved, FILE_LOCAL, close_directory);

@@ -11,7 +11,7 @@ PREFIX=${CFS_CRIU_PREFIX:-/opt/cfs-criu}
 CRIU_VERSION=4.2.1
 CRIU_SHA256=29ec0ee09e296479fe7048c80980e8ef1d0684d0b0204c2b101dfea19f6725b9	# Debian's orig.tar.xz
 PATCHES=$(dirname "${BASH_SOURCE[0]}")/criu-patches
-PATCH_LEVEL=8	# what cfs-migrated asks for (migrate/dump/criu.c): raised when it needs a new patch
+PATCH_LEVEL=9	# what cfs-migrated asks for (migrate/dump/criu.c): raised when it needs a new patch
 CRIU_MAKE_OPTIONS=() CRIU_EMULATOR=()	# for a cross build
 
 # What `criu --version` calls its GitID when it was built with these very patches.

@@ -15,7 +15,7 @@
 #include "common/process/spawn.h"
 
 #define VERSION_MIN 40200u
-#define PATCHES_MIN 8 /* PATCH_LEVEL of install-deps */
+#define PATCHES_MIN 9 /* PATCH_LEVEL of install-deps */
 #define ANSWER_MS 30000 /* the caller's loop waits meanwhile; a busy node can take seconds */
 
 bool criu_has_patches(const char *text)

@@ -247,7 +247,7 @@ static int add_file(struct source_files *f, const struct held *h, const char *ke
 		return 0;
 	}
 	v.path = strdup(h->link);
-	v.name = strndup(h->link, *key ? replaced_name_len(h->link) : strlen(h->link));
+	v.name = strndup(h->link, *key ? held_name_len(h->link) : strlen(h->link));
 	f->v[f->nr++] = v;
 	return v.path && v.name ? 0 : -ENOMEM;
 }
@@ -310,7 +310,7 @@ static bool has_lost_its_name(const struct held *h)
 	char path[sizeof(h->link) + 32];
 	struct stat st;
 
-	if (replaced_name_len(h->link) == strlen(h->link))
+	if (held_name_len(h->link) == strlen(h->link))
 		return false;
 	snprintf(path, sizeof(path), "/proc/%d/root%s", h->pid, h->link);
 	return lstat(path, &st) || st.st_ino != h->ino;

@@ -25,7 +25,6 @@
 #include "migrate/files/author.h"
 #include "migrate/move/load_files.h"
 #include "migrate/plan/files.h"
-#include "migrate/plan/replaced.h"
 #include "migrate/process/cgroup.h"
 #include "migrate/process/rights.h"
 #include "common/process/long_work.h"
@@ -295,12 +294,11 @@ static int write_back(int fd)
 
 static int begin_copy(struct source_save *sv, const struct held *h, int fd)
 {
-	const size_t name_len = sv->saved.is_vm ? replaced_name_len(h->link) : strlen(h->link); /* as in plan_vm.c */
 	struct copy *c = &sv->files[sv->nr];
 	struct stat st;
 	int r;
 
-	*c = (struct copy){ .ino = h->ino, .path = strndup(h->link, name_len), .fd = -1 };
+	*c = (struct copy){ .ino = h->ino, .path = strdup(h->link), .fd = -1 };
 	snprintf(c->name, sizeof(c->name), SAVED_FILE_FORMAT, (unsigned)sv->nr++);
 	author_adopt(fd, sv->author);
 	r = c->path ? write_back(fd) : -ENOMEM;
@@ -397,8 +395,7 @@ static int copy_written(void *ctx, const struct held *h)
 static int note_backing_file(void *ctx, const struct held *h)
 {
 	struct source_save *sv = ctx;
-	char path[sizeof(h->link)];
-	struct msg_move_file_req req = { .path = path };
+	struct msg_move_file_req req = { .path = h->link };
 	struct rights rights;
 	int r;
 
@@ -407,7 +404,6 @@ static int note_backing_file(void *ctx, const struct held *h)
 	/* After a migration, QEMU has the disk itself open for reading. */
 	if (is_copied(sv, h->ino))
 		return 0;
-	snprintf(path, sizeof(path), "%.*s", (int)replaced_name_len(h->link), h->link);
 	r = rights_of(h->pid, &rights);
 	if (!r) {
 		req.user = (struct wire_cred){ rights.uid, rights.gid };
@@ -415,7 +411,7 @@ static int note_backing_file(void *ctx, const struct held *h)
 		r = saved_put_message(&sv->backing, MSG_move_file, &req);
 	}
 	if (r)
-		refuse(sv, r, path);
+		refuse(sv, r, h->link);
 	return r;
 }
 

@@ -34,7 +34,7 @@ static const char *file_problem(const struct plan_devs *devs, const struct held 
 		return "changes through a shared mapping cannot be undone: use write(2), or in "
 		       "SQLite a rollback journal";
 	/* CRIU would give it a temporary name, and remove that after the dump. */
-	if (class == FILE_CLUSTER && h->link[replaced_name_len(h->link)])
+	if (class == FILE_CLUSTER && h->link[held_name_len(h->link)])
 		return "it was renamed from another node, or has lost this name: let the program "
 		       "open it again";
 	/* CRIU cannot stop a process that waits in its write to that file. */

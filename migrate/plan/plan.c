@@ -160,6 +160,15 @@ static int check_map(void *ctx, const struct held *h)
 	return 0;
 }
 
+static int check_cwd(void *ctx, const struct held *h)
+{
+	struct checker *c = ctx;
+
+	if (h->kind == HELD_CWD && h->link[held_name_len(h->link)])
+		reasons_add(c->reasons, "gone-file cwd of %d %s", h->pid, h->link);
+	return 0;
+}
+
 static void check_namespaces(struct checker *c, pid_t pid)
 {
 	/* Not "time": CRIU restores into one with offsets, so that the monotonic clock goes on. */
@@ -268,9 +277,7 @@ static bool check_what(struct checker *c, pid_t pid)
 	}
 	if (text_file_read_link(PROC_PATH("%d/root", pid), link, sizeof(link)) && strcmp(link, "/"))
 		reasons_add(c->reasons, "chroot of %d %s", pid, link);
-	text_file_read_link(PROC_PATH("%d/cwd", pid), link, sizeof(link));
-	if (strstr(link, " (deleted)"))
-		reasons_add(c->reasons, "gone-file cwd of %d %s", pid, link);
+	held_paths(pid, check_cwd, c);
 	return true;
 }
 

@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include "migrate/plan/plan.h"
-#include "migrate/plan/replaced.h"
 
 struct images_walk {
 	struct plan_devs cfs;
@@ -17,19 +16,18 @@ struct images_walk {
 static int check_image(void *ctx, const struct held *h)
 {
 	struct images_walk *w = ctx;
-	char name[sizeof(h->link)];
+	const char *name = h->link;
 	struct stat st;
 
 	if (h->fd <= STDERR_FILENO || *h->link != '/' || !(S_ISREG(h->mode) || S_ISBLK(h->mode)))
 		return 0;
-	/* The link still says "(deleted)" after another node has renamed the file and back. */
-	snprintf(name, sizeof(name), "%.*s", (int)replaced_name_len(h->link), h->link);
 	if (!plan_devs_has(&w->cfs, h->dev))
 		reasons_add(w->reasons, "vm-disk %s is local to this node: put it on /cluster",
 			    name);
 	else if (stat(name, &st) || st.st_ino != h->ino)
 		reasons_add(w->reasons,
-			    "vm-disk %s was removed or renamed: give it that name again", name);
+			    "vm-disk %.*s was removed or renamed: give it that name again",
+			    (int)held_name_len(name), name);
 	else
 		return 0;
 	return 1;

@@ -12,14 +12,6 @@
 #include "common/cleanup.h"
 #include "migrate/plan/digest.h"
 
-size_t replaced_name_len(const char *link)
-{
-	static const char suffix[] = " (deleted)";
-	size_t len = strlen(link), tail = strlen(suffix);
-
-	return len > tail && !strcmp(link + len - tail, suffix) ? len - tail : len;
-}
-
 bool replaced_is_installed(const char *path)
 {
 	static const char *const tops[] = {
@@ -47,7 +39,7 @@ static bool is_only_read(const struct held *h)
  */
 bool replaced_is_unlinked(const struct held *h)
 {
-	return is_only_read(h) && (!h->nlink || h->link[replaced_name_len(h->link)]);
+	return is_only_read(h) && (!h->nlink || h->link[held_name_len(h->link)]);
 }
 
 /* Any other file may be a log or a database, and its reader expects to see later changes. */

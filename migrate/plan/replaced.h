@@ -13,8 +13,6 @@
 
 #define REPLACED_MAX (2ull << 30) /* bytes of all copies of one move or checkpoint */
 
-/* The length of LINK without the " (deleted)" that the kernel appends. */
-size_t replaced_name_len(const char *link);
 /* Is PATH where packages install their files? */
 bool replaced_is_installed(const char *path);
 

@@ -90,6 +90,31 @@ static void take_stat(struct held *h, const struct stat *st)
 	h->size = (uint64_t)st->st_size;
 }
 
+size_t held_name_len(const char *link)
+{
+	static const char suffix[] = " (deleted)";
+	size_t len = strlen(link), tail = strlen(suffix);
+
+	return len > tail && !strcmp(link + len - tail, suffix) ? len - tail : len;
+}
+
+/*
+ * The kernel calls a file deleted once it has dropped the name by which the file was opened. It
+ * also drops names that are there still, or again. CRIU uses such a name too (patch 0039).
+ */
+static void recover_name(struct held *h)
+{
+	const size_t len = held_name_len(h->link);
+	char path[sizeof(h->link) + 32];
+	struct stat st;
+
+	if (!h->link[len] || !h->nlink)
+		return;
+	snprintf(path, sizeof(path), "/proc/%d/root%.*s", h->pid, (int)len, h->link);
+	if (!lstat(path, &st) && st.st_dev == h->dev && st.st_ino == h->ino)
+		h->link[len] = 0;
+}
+
 /* False when there is none any more. A running process may put another file in its place between two calls, so the name is read twice. */
 static bool read_link(struct held *h, int stat_flags)
 {
@@ -106,6 +131,8 @@ static bool read_link(struct held *h, int stat_flags)
 			take_stat(h, &st);
 		n = readlink(path, again, sizeof(again) - 1);
 	}
+	if (n > 0 && !(stat_flags & AT_STATX_DONT_SYNC))
+		recover_name(h);
 	return n > 0;
 }
 

@@ -29,6 +29,8 @@ struct held {
 	char link[4096]; /* where it leads to: a path, or "pipe:[4711]", "anon_inode:[eventfd]", ... */
 };
 
+/* The length of LINK without the " (deleted)" that the kernel appends. */
+size_t held_name_len(const char *link);
 /* Leads to it, too: of /proc, and without following a name. */
 const char *held_path(const struct held *h, char *ret_path, size_t size);
 /* The same, valid until the enclosing block ends. */

@@ -12,7 +12,7 @@
 #include "migrate/job/job_vm.h"
 #include "migrate/move/load.h"
 #include "migrate/move/source_state.h"
-#include "migrate/plan/replaced.h"
+#include "migrate/process/held.h"
 #include "migrate/process/inherit.h"
 #include "migrate/vm/disk_guard.h"
 #include "migrate/vm/receive.h"
@@ -148,7 +148,7 @@ static int read_disk_name(pid_t qemu, char ret_name[PATH_MAX])
 	if (len < 0)
 		return -errno;
 	ret_name[len] = 0;
-	ret_name[replaced_name_len(ret_name)] = 0;
+	ret_name[held_name_len(ret_name)] = 0;
 	return 0;
 }
 

@@ -28,3 +28,18 @@ pid=$(as_ann 'sleep 1000 >>log 2>/dev/null & echo $!')
 eventually 10 "the log is there" on node2 mv /cluster/w/log /cluster/w/log.1
 as_ann '! test -e log'
 must_fail "it has lost the name by which it was opened" as_ann "cfs checkpoint $pid \$PWD/renamed"
+
+step "a file and a working directory that have their names again are saved, and move"
+pid=$(as_ann 'mkdir dir; cd dir; sh -c "until [ -e /cluster/w/end ]; do sleep .2; done; echo ended; : >here" >>log </dev/null 2>&1 & echo $!')
+for name in dir/log dir; do
+	eventually 10 "$name is there" on node2 mv "/cluster/w/$name" /cluster/w/away
+	as_ann "! test -e $name"
+	on node2 mv /cluster/w/away "/cluster/w/$name"
+done
+for link in fd/1 cwd; do
+	[[ $(on node1 readlink "/proc/$pid/$link") == *" (deleted)" ]] || fail "the kernel does not show $link as deleted"
+done
+as_ann "cfs checkpoint $pid \$PWD/back && echo node2 >/cluster/proc/$pid/goto && : >end"
+eventually 20 "the moved program has ended" as_ann 'rm dir/here'
+as_ann ': >dir/log; cfs restart $PWD/back'
+must_be "the restarted program's files" "$(as_ann 'cat dir/log; ls dir')" $'ended\nhere\nlog'

@@ -8,8 +8,8 @@
  *
  * How the two are told apart: who writes puts marks into the log that say how far it was durable by then. A mark is the
  * first of a batch, and deletes a key that is never there. No mark follows the last record, so its
- * checksum decides: a loss of power leaves zeros or an early end, not a record that is whole but
- * for one bit or for its length.
+ * bytes decide: a loss of power leaves sectors of zeros or an early end. It leaves no other bytes,
+ * and no record that is whole but for one bit or for its length.
  */
 #ifndef CFS_COMMON_LDB_LOG_H
 #define CFS_COMMON_LDB_LOG_H

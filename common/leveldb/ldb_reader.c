@@ -129,20 +129,45 @@ static ssize_t find_flipped_bit(const struct ldb_reader *r, size_t len)
 	return -1;
 }
 
-static bool has_flipped_bit(const struct ldb_reader *r)
+/* A sector that has not reached the disk reads as zeros, from the end of some piece on. */
+static bool may_be_lost(const struct ldb_reader *r, size_t sector)
 {
-	size_t len = get_le16(r->p + r->pos + 4), sector, end;
-	ssize_t bit = len <= most_bytes(r) ? find_flipped_bit(r, len) : -1;
-
-	if (bit < 0)
-		return false;
-	/* A lost sector reads as zeros, and the piece may have had a single bit set in it. */
-	sector = (r->pos + (size_t)bit / 8) / SECTOR * SECTOR;
-	end = MIN(sector + SECTOR, r->pos + HEADER + len);
-	for (size_t at = MAX(sector, r->pos); at < end; at++)
+	for (size_t at = MAX(sector * SECTOR, r->pos); at < MIN((sector + 1) * SECTOR, r->len); at++)
 		if (r->p[at])
+			return false;
+	return true;
+}
+
+static bool has_lost_sector(const struct ldb_reader *r, size_t len)
+{
+	for (size_t sector = r->pos / SECTOR; sector * SECTOR < r->pos + len; sector++)
+		if (may_be_lost(r, sector))
 			return true;
 	return false;
+}
+
+/* Can a loss of power have left this of a piece that LevelDB wrote? */
+static bool may_be_torn(const struct ldb_reader *r)
+{
+	const size_t len = HEADER + get_le16(r->p + r->pos + 4), left = BLOCK - r->pos % BLOCK;
+	const uint8_t type = r->p[r->pos + 6];
+	const bool is_header = (type == PIECE_FULL && len <= left) ||
+			       (type == PIECE_FIRST && len == left) ||
+			       (type == PIECE_MIDDLE && len == BLOCK && left == BLOCK) ||
+			       (type == PIECE_LAST && len <= BLOCK && left == BLOCK);
+
+	if (!is_header)
+		return has_lost_sector(r, HEADER);
+	return len > r->len - r->pos || has_lost_sector(r, len);
+}
+
+static bool has_flipped_bit(const struct ldb_reader *r)
+{
+	size_t len = get_le16(r->p + r->pos + 4);
+	ssize_t bit = len <= most_bytes(r) ? find_flipped_bit(r, len) : -1;
+
+	/* The piece may have had a single bit set in a lost sector. */
+	return bit >= 0 && !may_be_lost(r, (r->pos + (size_t)bit / 8) / SECTOR);
 }
 
 /*
@@ -188,7 +213,7 @@ static enum piece next_piece(struct ldb_reader *r, const uint8_t **ret_data, siz
 	*ret_damaged = false;
 	if (piece > PIECE_END || r->len - r->pos < HEADER)
 		return piece;
-	*ret_damaged = has_wrong_length(r) || has_flipped_bit(r);
+	*ret_damaged = !may_be_torn(r) || has_wrong_length(r) || has_flipped_bit(r);
 	if (piece == PIECE_END && !*ret_damaged && !is_followed_to_the_end(r))
 		return PIECE_END;
 	find_piece(r);

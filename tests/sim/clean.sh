@@ -70,3 +70,5 @@ timeout 1200 "$sim" --seed 15084171
 timeout 1200 "$sim" --seed 15086103
 # A failover holds up an open, and the last close of the file, whose name another machine has removed.
 timeout 1200 "$sim" --seed 504417018
+# The only replica has garbage in its last synced log record, and then loses power.
+timeout 1200 "$sim" --seed 315655283

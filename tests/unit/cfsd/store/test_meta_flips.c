@@ -287,6 +287,30 @@ Test(meta_flips, a_log_that_ends_anywhere_is_no_damage)
 	}
 }
 
+/* Neither a mark nor SYNCED says that the last record was durable. */
+Test(meta_flips, garbage_in_the_last_sector_is_damage)
+{
+	enum { SECTOR = 512 };
+
+	for (int keys = 1; keys <= 24; keys++) {
+		char key[16], garbage[VALUE];
+		off_t size;
+
+		run("rm -rf meta");
+		write_keys(0, keys);
+		_cleanup_close_ int fd = open_file("*.log", &size);
+
+		for (off_t at = (size - 1) / SECTOR * SECTOR; at < size; at += VALUE) {
+			make_key(keys + (int)at, key, garbage);
+			cr_assert_gt(pwrite(fd, garbage, VALUE, at), 0);
+		}
+		cr_assert_eq(ftruncate(fd, size), 0);
+		run("rm meta/SYNCED");
+		cr_assert_eq(ldb_mend(path, OTHER_BOOT, LDB_SYNCED_MARKED), -EBADMSG, "%d keys", keys);
+		cr_assert_eq(ldb_mend(path, OTHER_BOOT, LDB_SYNCED_ALL), -EBADMSG, "%d keys", keys);
+	}
+}
+
 /* The marks go with the end of the log. */
 Test(meta_flips, a_synced_log_that_ends_early_is_damage)
 {

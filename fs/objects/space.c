@@ -193,6 +193,12 @@ static bool is_protected(const struct config_fs *volume, const struct config_fs 
 	       volume->nr_in_sync >= MIN(fs->copies, stays_on_node ? 1 : 2);
 }
 
+/* Writers use the volumes with the most of these first. */
+static size_t ready_copies(const struct config_fs *volume)
+{
+	return MIN(volume->nr_in_sync, volume->copies);
+}
+
 /* Low for idle nodes and empty disks; 0 if the volume cannot take the object. */
 static double cost_of(const struct volume_space *s, const struct config *c,
 		      const struct config_fs *volume, const struct space_wish *wish,
@@ -234,7 +240,7 @@ uint32_t space_choose_volume(struct volume_space *s, const struct config *c,
 
 	for (size_t i = 0, nr = 0; i < c->nr_fs; i++) {
 		const struct config_fs *volume = &c->fs[(first + i) % c->nr_fs];
-		const size_t copies = MIN(volume->nr_in_sync, volume->copies);
+		const size_t copies = ready_copies(volume);
 		const bool is_candidate = nr < CANDIDATES_MAX || volume->server == wish->primary;
 		const double cost = is_candidate ? cost_of(s, c, volume, wish, now_ms) *
 							   (4 + next_random(s)) :
@@ -455,6 +461,31 @@ static bool is_replaced(const struct config *c, const struct config_fs *volume, 
 	return volume->nr_members > volume->copies && config_fs_is_leaving(c, volume, node);
 }
 
+/*
+ * In the order of the writers, which can fill a disk that the degraded volumes need as well. They
+ * may leave less to those than fill() does, so a byte there counts with as many replicas as the first.
+ */
+static uint64_t fill_volumes(struct volume_space *s, const struct config *c,
+			     const struct config_fs *fs, const struct filling *volumes)
+{
+	_cleanup_free_ struct filling *turn = calloc(c->nr_fs, sizeof(*turn));
+	uint64_t sum = 0;
+	size_t most = 0;
+
+	for (size_t copies = fs->copies; turn && copies; copies--) {
+		size_t nr = 0;
+
+		for (size_t i = 0; i < c->nr_fs; i++)
+			if (volumes[i].nr_disks && ready_copies(&c->fs[i]) == copies)
+				turn[nr++] = volumes[i];
+		if (!nr)
+			continue;
+		most = MAX(most, copies);
+		sum += fill(s, turn, nr) * copies / most;
+	}
+	return sum;
+}
+
 void space_capacity(struct volume_space *s, const struct config *c, const struct config_fs *fs,
 		    uint32_t code, uint64_t *ret_total, uint64_t *ret_free)
 {
@@ -490,7 +521,7 @@ void space_capacity(struct volume_space *s, const struct config *c, const struct
 	/* Each new object first goes to a data volume. */
 	if (code && has_open)
 		coded = fill_stripes(s, c, fs, code);
-	*ret_free = coded + (volumes ? fill(s, volumes, c->nr_fs) : 0);
+	*ret_free = coded + (volumes ? fill_volumes(s, c, fs, volumes) : 0);
 	*ret_total = *ret_free +
 		     (code ? (uint64_t)((double)used / cost_of_code(code)) : used / replicas);
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include <criterion/criterion.h>
+#include <stdlib.h>
 
 #include "fs/objects/space.h"
 #include "fs/quota/room.h"
@@ -77,6 +78,44 @@ Test(space, the_capacity_is_what_can_be_written_beside_a_full_disk)
 	set_free(1, 50);
 	cr_assert_eq(free_mib(), 900);
 	cr_assert_eq(fill(), 900);
+}
+
+/* The volumes lie on any three of NR_NODES nodes, and the first NR_DOWN of those are down. */
+static void deal_volumes(unsigned *seed, uint32_t nr_nodes, uint32_t nr_down)
+{
+	tear_down();
+	space = (struct volume_space){ 0 };
+	c = config_new();
+	for (uint32_t id = 1; id <= nr_nodes; id++)
+		config_add_node(c, id)->state = id > nr_down ? NODE_UP : NODE_DOWN;
+	for (uint32_t id = 1; id <= 2 * nr_nodes; id++) {
+		struct config_fs *v = config_add_fs(c, id);
+
+		*v = (struct config_fs){ .id = id, .is_data = true, .copies = 3 };
+		for (uint32_t node = id % nr_nodes + 1; v->nr_members < 3;
+		     node = (uint32_t)rand_r(seed) % nr_nodes + 1) {
+			if (config_fs_is_member(v, node))
+				continue;
+			v->members[v->nr_members++] = node;
+			if (node > nr_down)
+				v->in_sync[v->nr_in_sync++] = v->server = node;
+		}
+	}
+}
+
+Test(space, the_capacity_is_what_can_be_written_in_any_layout)
+{
+	for (unsigned round = 0, seed = 1; round < 600; round++) {
+		const uint32_t nr_nodes = 5 + round % 4;
+		uint64_t shown, written;
+
+		deal_volumes(&seed, nr_nodes, round % 3);
+		for (uint32_t id = 1; id <= nr_nodes; id++)
+			set_free(id, round % 5 ? DISK_MIB : 200 + (unsigned)rand_r(&seed) % 800);
+		shown = free_mib();
+		written = fill();
+		cr_assert_geq(written, shown * 9 / 10, "round %u", round);
+	}
 }
 
 Test(space, the_mover_may_use_the_reserve_of_the_disks_that_it_frees)

@@ -7,6 +7,7 @@
 
 #include "cfsd/objects/fetch.h"
 #include "cfsd/objects/job.h"
+#include "cfsd/objects/packer.h"
 #include "cfsd/objects/relocation.h"
 #include "cfsd/objects/repack.h"
 #include "cfsd/replica/undecided.h"
@@ -332,6 +333,19 @@ static bool must_wait_for_coding(struct request *r)
 	       own.free < space_reserve(room_size(&own)) && relocation_is_freeing(r->v);
 }
 
+/* Small files wait too, but only for the last of the space, in which the packer has to work. */
+static bool must_wait_for_packer(struct volume *v, int status)
+{
+	struct room_left own;
+	uint64_t last;
+
+	if (room_io_space(v, &own) < 0)
+		return false;
+	last = 2 * room_root_part(room_size(&own));
+	return own.free < last && choose_volume(v, object_sizes()->chunk) &&
+	       packer_makes_room(v, own.free, status ? ROOM_META : last / 8);
+}
+
 bool mover_holds_back(struct request *r, int status)
 {
 	struct volume *v = r->v;
@@ -344,7 +358,9 @@ bool mover_holds_back(struct request *r, int status)
 	if (!s->is_spreading || !job_settings(v))
 		return false;
 	has_work = s->mover.queue.first || mover_is_busy(s);
-	if (status) {
+	if (must_wait_for_packer(v, status)) {
+		has_work = true;
+	} else if (status) {
 		has_work |= s->mover.queue.has_dropped || s->usage.account.volumes.garbage ||
 			    repack_may_free(v) || relocation_may_free(v) ||
 			    (has_moved && now < s->mover.moved_ms + 2 * (uint64_t)JOB_RETRY_MS);

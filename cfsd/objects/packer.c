@@ -20,6 +20,7 @@ enum {
 	STEP_COST = 8 * JOB_KEYS,
 	FILE_COST = 32, /* of looking at a file's holes and rows; a key costs 1 */
 	SHORT_AFTER_S = 60,
+	SEARCH_MS = 5000, /* So long writers wait for a pass that finds nothing. */
 	LATE_S = 60, /* A change that a mount sends may carry a time that is so much older. */
 	FULL_PASS_EVERY = 16, /* A restored file has an old ctime, and is found only by these. */
 };
@@ -36,7 +37,7 @@ static bool is_wanted(const struct volume *v)
 
 	if (!fs || !s->is_spreading || fs->storage[STORAGE_PACK] == PACK_OFF)
 		return false;
-	return fs->storage[STORAGE_PACK] == PACK_ON || s->mover.is_short ||
+	return fs->storage[STORAGE_PACK] == PACK_ON || s->mover.is_short || s->packer.is_asked ||
 	       s->packer.pass.next.len || v->bytes > a->volumes.bytes + a->tiers.bytes + AUTO_BYTES;
 }
 
@@ -59,8 +60,9 @@ static bool is_due(const struct volume *v)
 					p->left_ns :
 					MIN(p->left_ns, p->began_ns);
 
-	return oldest < now && now - oldest >= quiet &&
-	       (!p->pass.ended_ms || volume_now_ms(v) >= p->pass.ended_ms + pause_ms);
+	return p->is_asked ||
+	       (oldest < now && now - oldest >= quiet &&
+		(!p->pass.ended_ms || volume_now_ms(v) >= p->pass.ended_ms + pause_ms));
 }
 
 static void begin_pass(struct volume *v, struct packer *p)
@@ -69,6 +71,8 @@ static void begin_pass(struct volume *v, struct packer *p)
 
 	p->from_ns = p->nr_passes++ % FULL_PASS_EVERY ? MIN(p->left_ns, seen_ns) : 0;
 	p->left_ns = UINT64_MAX;
+	p->is_urgent = p->is_asked;
+	p->is_asked = false;
 	p->began_ns = nsec_now();
 	p->began_lsn = store_position(v->store).lsn;
 	key_pass_begin(v, &p->pass, META_INODE, 0);
@@ -274,7 +278,8 @@ static bool add_file(struct volume *v, struct pack_job *job, const struct inode 
 static bool fill_job(struct volume *v, struct packer *p, struct pack_job *job)
 {
 	VIEW_SCAN(s, store_view(v->store), &p->pass.next, VIEW_SAME_KIND);
-	const uint64_t now = nsec_now(), quiet_since = now - MIN(now, quiet_ns(v));
+	const uint64_t now = nsec_now();
+	const uint64_t quiet_since = p->is_urgent ? UINT64_MAX : now - MIN(now, quiet_ns(v));
 	struct inode in;
 
 	for (unsigned cost = 0; cost < STEP_COST; cost++) {
@@ -361,6 +366,22 @@ bool packer_is_busy(const struct volume *v)
 	const struct packer *p = &v->serving->objects.packer;
 
 	return has_jobs(p) || (is_wanted(v) && (p->pass.next.len || is_due(v)));
+}
+
+bool packer_makes_room(struct volume *v, uint64_t free_bytes, uint64_t step)
+{
+	struct packer *p = &v->serving->objects.packer;
+
+	if (job_settings(v)->storage[STORAGE_PACK] == PACK_OFF)
+		return false;
+	if (!p->asked_ms || free_bytes + step <= p->asked_free) {
+		p->is_asked = true;
+		p->asked_ms = volume_now_ms(v);
+		p->asked_free = 0;
+	}
+	p->asked_free = MAX(p->asked_free, free_bytes);
+	return has_jobs(p) ||
+	       ((p->is_asked || p->pass.next.len) && volume_now_ms(v) < p->asked_ms + SEARCH_MS);
 }
 
 /* The sweep finds the object of a put that is given up. */

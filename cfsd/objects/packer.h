@@ -12,6 +12,11 @@
 void packer_step(struct volume *v);
 /* Does a pass run, or is one due? */
 bool packer_is_busy(const struct volume *v);
+/*
+ * A writer needs room. Asks for a pass over all files, quiet or not, whenever FREE_BYTES has fallen
+ * by STEP. True: waiting for the packer may help.
+ */
+bool packer_makes_room(struct volume *v, uint64_t free_bytes, uint64_t step);
 void packer_release(struct object_service *s);
 
 #endif

@@ -119,6 +119,9 @@ struct packer {
 	uint64_t from_ns; /* Earlier passes have dealt with the files whose ctime is older. */
 	uint64_t left_ns; /* the oldest ctime among the files that the last pass has left */
 	uint64_t nr_passes, retry_at_ms;
+	bool is_asked; /* A writer waits for the next pass, */
+	bool is_urgent; /* and this is such a pass: no file has to be quiet. */
+	uint64_t asked_ms, asked_free; /* The latter is the most that was free since then. */
 };
 
 /* cfsd/objects/shard_fill.h */

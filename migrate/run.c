@@ -215,6 +215,8 @@ static void news(void *ctx, int status, const struct job_packet *rep, int fd)
 	out.status = (uint32_t)rep->args.news.wait_status;
 	out.stopped = (uint32_t)rep->args.news.stopped_by;
 	out.settings = (uint32_t)rep->args.news.tty_changes;
+	out.out_cuts = (uint64_t)rep->args.news.out_cuts;
+	out.err_cuts = (uint64_t)rep->args.news.err_cuts;
 	out.tty = (struct wire_blob){ rep->tty, JOB_TTY_SETTINGS };
 	out.out = (struct wire_blob){ rep->data, rep->len[0] };
 	out.err = (struct wire_blob){ rep->data + rep->len[0], rep->len[1] };

@@ -415,6 +415,7 @@ static int open_terminal(struct deputy *d, struct follow_conf *follow)
 	for (int i = 1; i < 3; i++)
 		if (d->tty & 1u << i)
 			follow->fd[i] = conf.tty;
+	follow->screen = conf.tty;
 	return 0;
 }
 
@@ -428,6 +429,7 @@ int deputy_open(struct deputy *d)
 		.config = &d->client.config,
 		.fd = { d->fd[0], d->fd[1], d->fd[2] },
 		.typed = -1,
+		.screen = -1,
 		.events = &events,
 		.ctx = d,
 	};

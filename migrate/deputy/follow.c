@@ -71,7 +71,7 @@ struct follow {
 	bool told_outage, has_waited, has_gap;
 	bool reading;
 	unsigned idle; /* replies in a row that brought no news */
-	struct stdio_output out, err;
+	struct stdio_output out, err, screen; /* The last one has its offsets from `err`. */
 	struct input in[JOB_INPUTS];
 	uint64_t lost_since, missed_at; /* uv_now() when nobody knew it first, and last; 0: known */
 	struct kept_signal *signals;
@@ -337,7 +337,7 @@ static void tell_end(struct follow *f)
 	if (f->told)
 		return;
 	f->told = true;
-	f->conf.events->over(f->conf.ctx, f->status, f->out.error || f->err.error || f->has_gap);
+	f->conf.events->over(f->conf.ctx, f->status, f->out.error || f->err.error || f->screen.error || f->has_gap);
 }
 
 static void ended(void *ctx, int status, const void *rep)
@@ -462,18 +462,29 @@ static void note_gap(struct follow *f)
 	f->has_gap = true;
 }
 
-static void put(struct follow *f, struct stdio_output *o, uint64_t off, const struct wire_blob *part)
+static void put(struct follow *f, struct stdio_output *o, uint64_t off, const struct wire_blob *part, uint64_t cuts)
 {
 	char text[128];
 	bool had_error = o->error;
 
 	if (f->has_waited && off > o->off)
 		note_gap(f);
-	stdio_output_put(o, off, part);
+	stdio_output_put(o, off, part, cuts);
 	if (!o->error || had_error)
 		return;
 	snprintf(text, sizeof(text), "cannot write the job's output: %s", strerror(o->error));
 	f->conf.events->say(f->conf.ctx, text);
+}
+
+static void put_err(struct follow *f, const struct msg_job_read_rep *rep)
+{
+	if (!(rep->flags & JOB_ERR_IS_TTY)) {
+		put(f, &f->err, rep->err_off, &rep->err, rep->err_cuts);
+	} else if (rep->err_off == f->err.off || f->err.off == JOB_CONTINUE) {
+		f->screen.off = rep->err_off;
+		f->err.off = rep->err_off + rep->err.len;
+		put(f, &f->screen, rep->err_off, &rep->err, rep->err_cuts);
+	}
 }
 
 static bool brings_news(const struct follow *f, const struct msg_job_read_rep *rep)
@@ -530,8 +541,8 @@ static void got_news(void *ctx, int status, const void *msg)
 	/* A prompt of readline(3) is seen, and answered, when its echo is off. */
 	note_settings(f, rep);
 	/* What it has to say besides, it says when it has no more output. */
-	put(f, &f->out, rep->out_off, &rep->out);
-	put(f, &f->err, rep->err_off, &rep->err);
+	put(f, &f->out, rep->out_off, &rep->out, rep->out_cuts);
+	put_err(f, rep);
 	if (rep->flags & JOB_EXITED && f->hooks) {
 		f->hooks->exited(f->hooks_ctx, (int)rep->status);
 		return;
@@ -569,7 +580,7 @@ static void read_more(struct follow *f)
 {
 	struct msg_job_read_req req = { .job = f->job, .out_off = f->out.off, .err_off = f->err.off, .stopped = f->stopped_by, .settings = f->settings };
 
-	if (f->reading || stdio_output_is_busy(&f->out) || stdio_output_is_busy(&f->err) || !f->conn || !rpc_conn_is_up(f->conn))
+	if (f->reading || follow_is_writing(f) || !f->conn || !rpc_conn_is_up(f->conn))
 		return;
 	f->reading = true;
 	f->is_old = will_continue(f);
@@ -825,6 +836,7 @@ struct follow *follow_new(const struct follow_conf *conf)
 	}
 	stdio_output_init(&f->out, conf->loop, conf->fd[1], written, f);
 	stdio_output_init(&f->err, conf->loop, conf->fd[2], written, f);
+	stdio_output_init(&f->screen, conf->loop, conf->screen, written, f);
 	return f;
 }
 
@@ -835,7 +847,7 @@ bool follow_is_emptied(const struct follow *f)
 
 void follow_forget_fd(struct follow *f, int fd)
 {
-	bool waited = stdio_output_is_busy(&f->out) || stdio_output_is_busy(&f->err);
+	bool waited = follow_is_writing(f);
 
 	if (f->in[JOB_STDIN].fd == fd)
 		end_input(&f->in[JOB_STDIN]);
@@ -843,6 +855,8 @@ void follow_forget_fd(struct follow *f, int fd)
 		stdio_output_forget(&f->out);
 	if (f->err.fd == fd)
 		stdio_output_forget(&f->err);
+	if (f->screen.fd == fd)
+		stdio_output_forget(&f->screen);
 	/* No read is under way while output waits for its descriptor. */
 	if (waited)
 		read_more(f);
@@ -911,7 +925,7 @@ uint32_t follow_node(const struct follow *f)
 
 bool follow_is_writing(const struct follow *f)
 {
-	return stdio_output_is_busy(&f->out) || stdio_output_is_busy(&f->err);
+	return stdio_output_is_busy(&f->out) || stdio_output_is_busy(&f->err) || stdio_output_is_busy(&f->screen);
 }
 
 const char *follow_restart_obstacle(const struct follow *f)

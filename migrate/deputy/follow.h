@@ -48,6 +48,7 @@ struct follow_conf {
 	int (*load_config)(const char *state_dir, const struct config **slot);
 	int fd[3];	       /* where the job's standard streams begin and end; -1: it has no such stream of ours */
 	int typed;	       /* what is typed at its terminal, when that is not its standard input; -1 */
+	int screen;	       /* that terminal, for its output when pipes take both other streams; -1 */
 	const struct follow_events *events;
 	void *ctx;
 };

@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/time.h>
 #include <unistd.h>
@@ -75,18 +76,26 @@ static void give_up(struct stdio_output *o, int err)
 	o->pos = o->len = 0;
 }
 
+static size_t next_write(const struct stdio_output *o)
+{
+	const size_t left = o->len - o->pos, cut = stream_cuts_next(o->cuts, o->pos);
+
+	if (o->is_file)
+		return left;
+	return cut ? MIN(cut - o->pos, left) : stream_cut(o->buf + o->pos, left, PIPE_BUF);
+}
+
 /* False: the stream is not ready. A ready one still blocks if another writer takes the room first. */
 static bool push(struct stdio_output *o)
 {
 	while (stdio_output_is_busy(o)) {
 		struct pollfd p = { .fd = o->fd, .events = POLLOUT };
-		size_t left = o->len - o->pos;
 		ssize_t n;
 
 		if (poll(&p, 1, 0) <= 0)
 			return false;
 		interrupt_every(o->is_file ? 0 : BLOCK_MAX_US);
-		n = write(o->fd, o->buf + o->pos, o->is_file ? left : stream_cut(o->buf + o->pos, left, PIPE_BUF));
+		n = write(o->fd, o->buf + o->pos, next_write(o));
 		interrupt_every(0);
 		if (n < 0 && (errno == EAGAIN || errno == EINTR))
 			return false;
@@ -121,7 +130,7 @@ void stdio_output_forget(struct stdio_output *o)
 	o->fd = -1;
 }
 
-void stdio_output_put(struct stdio_output *o, uint64_t off, const struct wire_blob *part)
+void stdio_output_put(struct stdio_output *o, uint64_t off, const struct wire_blob *part, uint64_t cuts)
 {
 	int r = 0;
 
@@ -134,6 +143,7 @@ void stdio_output_put(struct stdio_output *o, uint64_t off, const struct wire_bl
 	memcpy(o->buf, part->p, part->len);
 	o->pos = 0;
 	o->len = part->len;
+	o->cuts = cuts;
 	if (push(o))
 		return;
 	if (!o->polled)

@@ -23,6 +23,7 @@ struct stdio_output {
 	int fd; /* -1: none; a job that writes to the stream finds it closed */
 	uint64_t off; /* of the job's stream: all before it is written. JOB_UNREAD: it can go nowhere any more */
 	size_t pos, len;
+	uint64_t cuts; /* migrate/job/stream_cut.h */
 	char buf[JOB_STREAM_CHUNK];
 	uv_loop_t *loop;
 	uv_poll_t poll;
@@ -35,7 +36,7 @@ struct stdio_output {
 /* DONE: what had to wait is written. */
 void stdio_output_init(struct stdio_output *o, uv_loop_t *loop, int fd, void (*done)(void *ctx), void *ctx);
 /* Writes a part of the job's stream, if it is the one that is due; not while busy. What cannot be written at once waits. */
-void stdio_output_put(struct stdio_output *o, uint64_t off, const struct wire_blob *part);
+void stdio_output_put(struct stdio_output *o, uint64_t off, const struct wire_blob *part, uint64_t cuts);
 bool stdio_output_is_busy(const struct stdio_output *o);
 /* The descriptor is about to be closed. What waits is dropped, without a call of DONE. */
 void stdio_output_forget(struct stdio_output *o);

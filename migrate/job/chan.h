@@ -136,6 +136,7 @@ enum {
 	JOB_EMPTIED = 1 << 5, /* with JOB_EXITED: nor does any other of its processes run */
 	JOB_GROUP_ENDED = 1 << 6, /* with JOB_EXITED: the root's process group has no members */
 	JOB_PAIRED = 1 << 7, /* another node may continue it without a word from this one */
+	JOB_ERR_IS_TTY = 1 << 8, /* The job has written this part of stderr to its terminal. */
 };
 
 /* Older and newer programs read these bytes: only append to a member. */
@@ -149,7 +150,7 @@ union job_args {
 	struct { int64_t root, waited /* somebody wants the exit status */; } resumed;
 	/* All before the offsets is acknowledged. As far as the reader knows: the signal that has stopped the root, and how often its terminal's settings changed. */
 	struct { int64_t out_off, err_off, stopped_by, tty_changes; } read;
-	struct { int64_t out_off, err_off, flags, wait_status, stopped_by, tty_changes; } news;
+	struct { int64_t out_off, err_off, flags, wait_status, stopped_by, tty_changes, out_cuts, err_cuts /* stream_cut.h */; } news;
 	struct { int64_t off, is_end, input /* enum job_input */; } write;
 	struct { int64_t off, flags; } written;
 	/* By stdin, stdout and stderr; inode 0: no pipe. flags: a bit for each stream that is the terminal, and JOB_IN_ENDED. */

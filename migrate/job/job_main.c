@@ -502,7 +502,7 @@ static void run(struct jobd *j)
 			{ .fd = j->node_lease, .events = POLLIN },
 			{ .fd = j->pair.written.contents, .events = POLLIN },
 			{ .fd = j->pair.written.names, .events = POLLIN },
-			{ .fd = streams_unrelayed_tty(j), .events = POLLIN },
+			{ .fd = streams_tty_to_pull(j), .events = POLLIN },
 			{ .fd = j->supervisor, .events = supervisor_events(j) },
 		};
 
@@ -524,7 +524,6 @@ static void run(struct jobd *j)
 		note_group(j);
 		reap(j);
 		supervisor_serve(j);
-		streams_discard_tty(j);
 		if (j->state == JOB_RUNNING)
 			job_parent_tend(&j->parent);
 		if (p[2].revents)
@@ -534,6 +533,7 @@ static void run(struct jobd *j)
 		if (p[5].revents || p[6].revents)
 			streams_serve_write(j);
 		serve_exit(j);
+		streams_pull_tty(j, RELAY_BUFFER);
 		streams_serve_read(j);
 	}
 }

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -15,11 +16,13 @@
 #include "common/cleanup.h"
 #include "common/dir.h"
 #include "common/proc.h"
+#include "migrate/job/stream_cut.h"
 
 void relay_init(struct relay *r)
 {
 	memset(r, 0, sizeof(*r));
 	r->in.fd = r->typed.fd = r->out.fd = r->err.fd = -1;
+	r->out.sluice[0] = r->out.sluice[1] = r->err.sluice[0] = r->err.sluice[1] = -1;
 }
 
 static void close_end(int *fd)
@@ -29,14 +32,21 @@ static void close_end(int *fd)
 	*fd = -1;
 }
 
+static void release_out(struct relay_out *out)
+{
+	close_end(&out->fd);
+	close_end(&out->sluice[0]);
+	close_end(&out->sluice[1]);
+	free(out->buf);
+	free(out->pieces);
+}
+
 void relay_release(struct relay *r)
 {
 	close_end(&r->in.fd);
 	close_end(&r->typed.fd);
-	close_end(&r->out.fd);
-	close_end(&r->err.fd);
-	free(r->out.buf);
-	free(r->err.buf);
+	release_out(&r->out);
+	release_out(&r->err);
 	relay_init(r);
 }
 
@@ -76,6 +86,8 @@ int relay_out_open(struct relay_out *out, int *ret_fd)
 	out->buf = malloc(RELAY_BUFFER);
 	if (!out->buf)
 		return -ENOMEM;
+	if (pipe2(out->sluice, O_CLOEXEC) < 0 || fcntl(out->sluice[0], F_SETPIPE_SZ, PIPE_BUF) < 0)
+		return -errno;
 	r = open_pipe(0, fds, &out->ino);
 	if (r)
 		return r;
@@ -99,29 +111,82 @@ int relay_out_tty(struct relay_out *out, struct job_tty *tty)
 	return out->fd < 0 ? -ENOMEM : 0;
 }
 
-static void pull_into(struct relay_out *out, size_t room)
+/* Makes room for LEN more bytes. Any two of their pieces in a row have more than PIPE_BUF bytes. */
+static int reserve(struct relay_out *out, size_t len)
 {
-	while (out->fd >= 0 && room > 0) {
-		uint8_t *to = out->buf + out->len;
-		ssize_t n = out->tty ? job_tty_read(out->tty, to, room) : read(out->fd, to, room);
+	return ARRAY_RESERVE(out->buf, out->len + len) ?:
+		       ARRAY_RESERVE(out->pieces, out->nr_pieces + 2 * len / PIPE_BUF + 2);
+}
 
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n < 0 && errno == EAGAIN)
-			return;
-		if (n <= 0) {
-			close_end(&out->fd);
-			return;
-		}
-		out->len += (size_t)n;
-		room -= (size_t)n;
+/* LEN bytes have come behind the others. A buffer is larger than PIPE_BUF where pages are. */
+static void add_pieces(struct relay_out *out, size_t len, bool is_of_tty)
+{
+	while (len) {
+		const size_t n = stream_cut(out->buf + out->len, len, PIPE_BUF);
+		struct relay_piece *last = out->nr_pieces ? &out->pieces[out->nr_pieces - 1] : NULL;
+
+		if (last && last->len + n <= PIPE_BUF && last->is_of_tty == is_of_tty)
+			last->len += (uint16_t)n;
+		else
+			out->pieces[out->nr_pieces++] = (struct relay_piece){ (uint16_t)n, is_of_tty };
+		out->len += n;
+		len -= n;
 	}
+}
+
+static void drop_pieces(struct relay_out *out, size_t len)
+{
+	size_t nr = 0;
+
+	while (nr < out->nr_pieces && out->pieces[nr].len <= len)
+		len -= out->pieces[nr++].len;
+	out->nr_pieces -= nr;
+	if (!out->nr_pieces)
+		return;
+	memmove(out->pieces, out->pieces + nr, out->nr_pieces * sizeof(*out->pieces));
+	out->pieces[0].len -= (uint16_t)len;
+}
+
+static ssize_t read_buffer(const struct relay_out *out, void *to)
+{
+	ssize_t n;
+
+	if (out->tty)
+		return job_tty_read(out->tty, to, JOB_STREAM_CHUNK);
+	n = splice(out->fd, NULL, out->sluice[1], NULL, JOB_STREAM_CHUNK, SPLICE_F_NONBLOCK);
+	return n > 0 ? read(out->sluice[0], to, (size_t)n) : n;
+}
+
+static int pull_up_to(struct relay_out *out, size_t len)
+{
+	while (out->fd >= 0 && out->len < len) {
+		ssize_t n;
+
+		if (reserve(out, JOB_STREAM_CHUNK))
+			return -ENOMEM;
+		n = read_buffer(out, out->buf + out->len);
+		if (n > 0)
+			add_pieces(out, (size_t)n, false);
+		else if (n < 0 && errno == EAGAIN)
+			break;
+		else if (!n || errno != EINTR)
+			close_end(&out->fd);
+	}
+	return 0;
 }
 
 void relay_out_pull(struct relay_out *out)
 {
-	if (out->len < RELAY_BUFFER)
-		pull_into(out, RELAY_BUFFER - out->len);
+	pull_up_to(out, RELAY_BUFFER);
+}
+
+void relay_out_pull_tty(struct relay_out *out, struct job_tty *tty, size_t max)
+{
+	ssize_t n;
+
+	while (out->len < max && !reserve(out, PIPE_BUF) &&
+	       (n = job_tty_read(tty, out->buf + out->len, PIPE_BUF)) > 0)
+		add_pieces(out, (size_t)n, true);
 }
 
 void relay_out_discard(struct relay_out *out)
@@ -134,25 +199,15 @@ void relay_out_discard(struct relay_out *out)
 
 int relay_out_drain(struct relay_out *out)
 {
-	size_t before;
-
-	if (out->fd < 0)
-		return 0;
-	do {
-		if (ARRAY_RESERVE(out->buf, out->len + RELAY_BUFFER))
-			return -ENOMEM;
-		before = out->len;
-		pull_into(out, RELAY_BUFFER);
-	} while (out->len == before + RELAY_BUFFER);
-	return 0;
+	return pull_up_to(out, SIZE_MAX);
 }
 
 int relay_out_append(struct relay_out *out, const void *bytes, size_t len)
 {
-	if (ARRAY_RESERVE(out->buf, out->len + len + RELAY_BUFFER))
+	if (reserve(out, len))
 		return -ENOMEM;
 	memcpy(out->buf + out->len, bytes, len);
-	out->len += len;
+	add_pieces(out, len, false);
 	return 0;
 }
 
@@ -167,6 +222,31 @@ void relay_print(struct relay_out *out, const char *fmt, ...)
 	relay_out_drain(out);
 	if (out->buf)
 		relay_out_append(out, text, strlen(text));
+}
+
+uint32_t relay_out_part(const struct relay_out *out, uint64_t end, uint64_t *ret_cuts)
+{
+	const size_t most = end <= out->start ? 0 : MIN(out->len, end - out->start);
+	size_t len = 0, last = 0;
+	unsigned nr = 0;
+
+	*ret_cuts = 0;
+	if (out->tty)
+		return (uint32_t)stream_cut(out->buf, most, JOB_STREAM_CHUNK);
+	for (size_t i = 0; len < most && out->pieces[i].is_of_tty == out->pieces[0].is_of_tty; i++) {
+		const size_t n = MIN(out->pieces[i].len, most - len);
+		const bool needs_cut = len && (n < PIPE_BUF || last < PIPE_BUF);
+
+		if (len + n > JOB_STREAM_CHUNK || (needs_cut && nr == STREAM_CUTS_MAX - 1))
+			break;
+		if (needs_cut)
+			*ret_cuts = stream_cuts_add(*ret_cuts, nr++, len);
+		len += n;
+		last = n;
+	}
+	if (len)
+		*ret_cuts = stream_cuts_add(*ret_cuts, nr, len);
+	return (uint32_t)len;
 }
 
 bool relay_out_ended(const struct relay_out *out)
@@ -184,6 +264,7 @@ int relay_out_ack(struct relay_out *out, uint64_t off)
 	}
 	if (off < out->start || off > relay_out_end(out))
 		return -EINVAL;
+	drop_pieces(out, (size_t)(off - out->start));
 	memmove(out->buf, out->buf + (off - out->start), (size_t)(relay_out_end(out) - off));
 	out->len = (size_t)(relay_out_end(out) - off);
 	out->start = off;

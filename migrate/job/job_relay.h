@@ -26,6 +26,13 @@ struct relay_out {
 	uint64_t start;
 	size_t len;
 	uint8_t *buf;
+	/* Of a pipe (stream_cut.h) */
+	int sluice[2]; /* a pipe with room for one buffer */
+	struct relay_piece { /* what must stay together in `buf` */
+		uint16_t len;
+		bool is_of_tty;
+	} *pieces;
+	size_t nr_pieces;
 };
 
 /* What goes into it; held back here only until the pipe has room. */
@@ -68,12 +75,20 @@ int relay_out_tty(struct relay_out *out, struct job_tty *tty);
 
 /* Takes what is in the pipe, as far as there is room. */
 void relay_out_pull(struct relay_out *out);
+/* The same for a terminal that has no stream of its own. No part mixes its bytes with the pipe's. */
+void relay_out_pull_tty(struct relay_out *out, struct job_tty *tty, size_t max);
 /* Takes the pipe empty, growing the buffer: only for a stopped or ended job, whose pipe is finite. 0 or -ENOMEM. */
 int relay_out_drain(struct relay_out *out);
 /* Adds bytes as if the job had written them. 0 or -ENOMEM. */
 int relay_out_append(struct relay_out *out, const void *bytes, size_t len);
 /* Adds a message for the user after the job's output, if OUT is relayed. */
 void relay_print(struct relay_out *out, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* The length of the next part, which ends at offset END at the latest. */
+uint32_t relay_out_part(const struct relay_out *out, uint64_t end, uint64_t *ret_cuts);
+static inline bool relay_out_part_is_of_tty(const struct relay_out *out)
+{
+	return out->nr_pieces && out->pieces[0].is_of_tty;
+}
 bool relay_out_ended(const struct relay_out *out);
 /* Drops what lies before OFF. -EINVAL: OFF is not within what we have. JOB_UNREAD: closes it, so that the job's next write fails. */
 int relay_out_ack(struct relay_out *out, uint64_t off);

@@ -2,20 +2,24 @@
 /* cfs-job's requests about the job's standard streams and its terminal. */
 #include <errno.h>
 #include <string.h>
-#include <sys/param.h>
 
-#include "common/log.h"
 #include "migrate/job/job_pts.h"
 #include "migrate/job/jobd.h"
-#include "migrate/job/stream_cut.h"
 
 /* ---- output ---- */
 
-static uint32_t part_of(const struct relay_out *o, uint64_t end)
+/* Two different pipes take both output streams, so the terminal's output goes with standard error. */
+static bool tty_shares_err(const struct jobd *j)
 {
-	return end <= o->start ?
-		       0 :
-		       (uint32_t)stream_cut(o->buf, MIN(o->len, end - o->start), JOB_STREAM_CHUNK);
+	return !j->relay.out.tty && !j->relay.err.tty && j->tty.slave >= 0 &&
+	       j->state != JOB_LEAVING && j->state != JOB_AWAY;
+}
+
+/* Reading also notices the job's changes of the settings. */
+void streams_pull_tty(struct jobd *j, size_t max)
+{
+	if (tty_shares_err(j))
+		relay_out_pull_tty(&j->relay.err, &j->tty, max);
 }
 
 bool streams_empty(const struct jobd *j)
@@ -34,7 +38,9 @@ void streams_serve_read(struct jobd *j)
 {
 	struct relay_out *out = &j->relay.out, *err = &j->relay.err;
 	const struct stream_marks visible = job_pair_visible(&j->pair, &j->relay);
-	const uint32_t out_len = part_of(out, visible.out), err_len = part_of(err, visible.err);
+	uint64_t out_cuts, err_cuts;
+	const uint32_t out_len = relay_out_part(out, visible.out, &out_cuts);
+	const uint32_t err_len = relay_out_part(err, visible.err, &err_cuts);
 	int64_t flags = 0;
 
 	if (!j->read_rq.op)
@@ -53,10 +59,13 @@ void streams_serve_read(struct jobd *j)
 	reply_begin(j);
 	j->out.args.news.out_off = (int64_t)out->start;
 	j->out.args.news.err_off = (int64_t)err->start;
-	j->out.args.news.flags = flags | (j->pair.epoch_ms ? JOB_PAIRED : 0);
+	j->out.args.news.flags = flags | (j->pair.epoch_ms ? JOB_PAIRED : 0) |
+				 (relay_out_part_is_of_tty(err) ? JOB_ERR_IS_TTY : 0);
 	j->out.args.news.wait_status = j->status;
 	j->out.args.news.stopped_by = j->stopped_by;
 	j->out.args.news.tty_changes = j->tty.changes;
+	j->out.args.news.out_cuts = (int64_t)out_cuts;
+	j->out.args.news.err_cuts = (int64_t)err_cuts;
 	if (j->tty.master >= 0)
 		job_tty_settings(j->tty.master, j->out.tty);
 	j->out.len[0] = out_len;
@@ -218,6 +227,7 @@ void streams_leave(struct jobd *j)
 
 	if (!err)
 		err = relay_out_drain(&r->err);
+	streams_pull_tty(j, SIZE_MAX);
 	reply_begin(j);
 	if (!err && (in = relay_in_unread(&r->in, j->out.data, JOB_STREAM_CHUNK)) < 0)
 		err = in;
@@ -287,28 +297,9 @@ void streams_pull(const struct jobd *j, struct relay_out *o)
 		relay_out_pull(o);
 }
 
-/* Two different pipes take both output streams, and leave none for the terminal. */
-int streams_unrelayed_tty(const struct jobd *j)
+int streams_tty_to_pull(const struct jobd *j)
 {
-	const bool is_relayed = j->relay.out.tty || j->relay.err.tty;
-
-	return is_relayed || j->tty.slave < 0 || j->state == JOB_LEAVING ? -1 : j->tty.master;
-}
-
-/* Reading also keeps the job from blocking, and notices its changes of the settings. */
-void streams_discard_tty(struct jobd *j)
-{
-	static const char warning[] =
-		"the job's output to the terminal is lost, because its standard output and error "
-		"are different pipes: start it with 2>&1, or send one of them to a file";
-	char buf[4096];
-
-	if (streams_unrelayed_tty(j) < 0 || job_tty_read(&j->tty, buf, sizeof(buf)) <= 0 ||
-	    j->has_lost_tty_output)
-		return;
-	j->has_lost_tty_output = true;
-	log_warn("job", "process %d: %s", j->root, warning);
-	relay_print(&j->relay.err, "cfs: warning: %s\n", warning);
+	return tty_shares_err(j) && j->relay.err.len < RELAY_BUFFER ? j->tty.master : -1;
 }
 
 /* Without wanted events a hang-up would still wake us, again and again. */

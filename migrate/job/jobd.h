@@ -50,7 +50,6 @@ struct jobd {
 	struct relay relay;
 	int layers; /* -1: the job has not moved */
 	struct job_tty tty; /* when it came from one, or was given one */
-	bool has_lost_tty_output;
 	uint8_t keep[JOB_STREAM_CHUNK];
 	uint32_t keep_len;
 	struct mounts before; /* as they were before do_links() changed them */
@@ -107,8 +106,9 @@ void streams_serve_write(struct jobd *j);
 /* The descriptor to poll, or -1. */
 int streams_to_pull(const struct jobd *j, const struct relay_out *o);
 int streams_to_push(const struct jobd *j, const struct relay_in *in);
-int streams_unrelayed_tty(const struct jobd *j);
-void streams_discard_tty(struct jobd *j);
+int streams_tty_to_pull(const struct jobd *j);
+/* Until standard error has MAX bytes waiting. */
+void streams_pull_tty(struct jobd *j, size_t max);
 void streams_pull(const struct jobd *j, struct relay_out *o);
 /* Both are about the output. */
 bool streams_empty(const struct jobd *j);

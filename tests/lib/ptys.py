@@ -180,8 +180,8 @@ def silence():
     moves_silently(at_terminal(two_pipes))
 
 
-def lost_output() -> None:
-    """With two pipes, output to the terminal is reported once and does not block. Settings arrive."""
+def output_beside_pipes() -> None:
+    """With two pipes, the terminal still gets its output and settings, also across a second move."""
     for size in 1, 1 << 20:
         out, err = os.pipe(), os.pipe()
         pid, master = pty.fork()
@@ -189,20 +189,20 @@ def lost_output() -> None:
             os.dup2(out[1], 1)
             os.dup2(err[1], 2)
             os.closerange(3, 100)
-            os.execlp("sh", "sh", "-c", "echo ready; read a; stty -echo; echo $a >&2; read a; "
-                      f"head -c {size} /dev/zero >/dev/tty; echo done")
+            os.execlp("sh", "sh", "-c", "echo ready; read a; stty -echo; echo $a >&2; printf first >/dev/tty; read a; "
+                      f"head -c {size} /dev/zero >/dev/tty; echo last >&2; printf end >/dev/tty")
         os.close(out[1])
         os.close(err[1])
         until(out[0], b"ready\n")
         same(says("migrate", pid, "node2"), "")
         os.write(master, b"typed\n")
         same(until(err[0], b"typed\n"), b"typed\n")
+        same(until(master, b"first"), b"typed\r\nfirst")
+        same(says("migrate", pid, "node3"), "")
         os.write(master, b"\n")
-        same(until(out[0], b"done\n"), b"done\n")
+        same(until(master, b"end"), bytes(size) + b"end")
         assert os.waitpid(pid, 0)[1] == 0
-        said = os.read(err[0], 65536)
-        assert said.count(b"\n") == 1 and b"output to the terminal is lost" in said, said
-        assert b"\0" not in os.read(master, 65536)
+        same(os.read(err[0], 65536), b"last\n")
         assert not termios.tcgetattr(master)[tty.LFLAG] & termios.ECHO
 
 

@@ -82,6 +82,12 @@ must_be "the lines and their length" "$(as 1234 sh -c 'for node in node1 node2 n
 		cfs run --node $node sh -c "for i in \$(seq 3000); do printf %0100d\\\\n 0; done" </dev/null &
 	done | { sleep 1; while read -r line; do echo ${#line}; done; } | sort | uniq -c' | xargs)" "9000 100"
 
+step "so do records of several lines"
+must_be "the records" "$(as 1234 sh -c 'for node in node1 node2 node3; do
+		cfs run --node $node sh -c "for i in \$(seq 2000); do printf \"$node %070d\\n$node\\n$node\\n\" 0; done" </dev/null &
+	done | { sleep 1; while read -r a _ && read -r b && read -r c; do echo $a-$b-$c; done; } | sort | uniq -c' | xargs)" \
+	"2000 node1-node1-node1 2000 node2-node2-node2 2000 node3-node3-node3"
+
 step "best avoids busy nodes, and spreads jobs that start together"
 for _ in 1 2 3; do
 	for node in node1 node2; do on "$node" setsid -f timeout 100 nice -n 19 sha1sum /dev/zero >/dev/null 2>&1; done

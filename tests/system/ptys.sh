@@ -10,7 +10,7 @@ trap lab_cleanup EXIT
 
 lab up 3
 scenes=()
-for scene in unread stopped full silence lost_output script outside; do
+for scene in unread stopped full silence output_beside_pipes script outside; do
 	# A pipe can move along, and nobody waits for the end of this one when a scene fails.
 	on node1 python3 "$CFS_SRCDIR/tests/lib/ptys.py" "$scene" > >(cat) 2>&1 &
 	scenes+=($!)

@@ -77,6 +77,7 @@ static void begin(int in, int out)
 		.load_config = keep_config,
 		.fd = { in, out, -1 },
 		.typed = -1,
+		.screen = -1,
 		.events = &events,
 	});
 	cr_assert_not_null(t.follow);

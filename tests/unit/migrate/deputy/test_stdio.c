@@ -37,7 +37,7 @@ static void expect_writes(char terminator, size_t part)
 	fill(sent, sizeof(sent), terminator);
 	cr_assert_eq(socketpair(AF_UNIX, SOCK_SEQPACKET, 0, ends), 0);
 	stdio_output_init(&out, NULL, ends[1], NULL, NULL);
-	stdio_output_put(&out, 0, &(struct wire_blob){ sent, sizeof(sent) });
+	stdio_output_put(&out, 0, &(struct wire_blob){ sent, sizeof(sent) }, 0);
 	cr_assert_eq(out.off, sizeof(sent));
 	close(ends[1]);
 	cr_assert_eq(read(ends[0], got, sizeof(got)), (ssize_t)part);
@@ -137,7 +137,7 @@ Test(stdio, a_terminal_has_room_for_a_part_of_a_write, .timeout = 60)
 	cr_assert_eq(openpty(&master, &slave, NULL, NULL, NULL), 0);
 	stdio_output_init(&out, uv_default_loop(), slave, NULL, NULL);
 	for (int i = 0; i < 1000 && !stdio_output_is_busy(&out); i++)
-		stdio_output_put(&out, out.off, &(struct wire_blob){ sent, sizeof(sent) });
+		stdio_output_put(&out, out.off, &(struct wire_blob){ sent, sizeof(sent) }, 0);
 	cr_expect(stdio_output_is_busy(&out));
 	cr_expect_eq(out.error, 0);
 }

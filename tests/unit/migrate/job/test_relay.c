@@ -11,6 +11,7 @@
 
 #include "migrate/job/chan.h"
 #include "migrate/job/job_relay.h"
+#include "migrate/job/stream_cut.h"
 
 Test(relay, output_is_kept_until_acknowledged)
 {
@@ -33,6 +34,40 @@ Test(relay, output_is_kept_until_acknowledged)
 	cr_expect(relay_out_ended(&r.out));
 	cr_expect_eq(relay_out_ack(&r.out, 11), 0);
 	cr_expect_eq(r.out.len, 0);
+	relay_release(&r);
+}
+
+/* Each write begins with the byte 1, and has no other. Every third fills a buffer of the pipe. */
+Test(relay, parts_and_their_cuts_end_where_a_write_has_ended)
+{
+	char record[PIPE_BUF] = { 1 };
+	unsigned seed = 1;
+	struct relay r;
+	int end;
+
+	relay_init(&r);
+	cr_assert_eq(relay_out_open(&r.out, &end), 0);
+	fcntl(end, F_SETFL, O_NONBLOCK);
+	memset(record + 1, '\n', sizeof(record) - 1);
+	for (int round = 0; round < 200; round++) {
+		uint64_t cuts;
+		size_t len;
+
+		while (write(end, record, rand_r(&seed) % 3 ? 1 + (size_t)rand_r(&seed) % 3000 : PIPE_BUF) > 0)
+			;
+		relay_out_pull(&r.out);
+		len = relay_out_part(&r.out, UINT64_MAX, &cuts);
+		cr_assert_gt(len, 0);
+		for (size_t at = 0, cut; at < len; at = cut) {
+			cut = stream_cuts_next(cuts, at);
+			cr_assert(cut > at && cut <= len);
+			cr_assert(cut - at <= PIPE_BUF || (cut - at) % PIPE_BUF == 0);
+			for (; at < cut; at += PIPE_BUF)
+				cr_assert_eq(r.out.buf[at], 1, "round %d, byte %zu", round, at);
+		}
+		cr_assert_eq(relay_out_ack(&r.out, r.out.start + len), 0);
+	}
+	close(end);
 	relay_release(&r);
 }
 

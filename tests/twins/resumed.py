@@ -17,7 +17,7 @@ SAVES = 3
 STEPS_PER_RUN = 12
 WARNING_BOUND_S, WARNING_DEADLINE_S = 60, 240  # on a quiet machine, and on any
 WARNING = re.compile(r"^cfs run: warning: cannot save the job.*\n(?:  .*\n)*", re.M)
-FROM_BEGINNING = re.compile(r"^cfs run: warning: the last run ended before its first checkpoint.*\n", re.M)
+FROM_BEGINNING = re.compile(r"^cfs run: warning: the last run has left no checkpoint.*\n", re.M)
 REFUSED = dict(line.split(None, 1) for line in (HERE / "unsaved.txt").read_text().splitlines() if line and line[0] != "#")
 
 

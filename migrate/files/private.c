@@ -109,6 +109,15 @@ int private_open(int root, const char *path, int flags)
 	return private_open_beneath(top, path[len] ? path + len + 1 : ".", flags, private_dir_of(path) >= 0 ? RESOLVE_NO_XDEV : 0);
 }
 
+void private_unlink(int root, const char *path, int flags)
+{
+	char above[PATH_MAX];
+	_cleanup_close_ int dir = private_parent(path, above) ? private_open(root, above, O_PATH) : -1;
+
+	if (dir >= 0)
+		unlinkat(dir, basename(path), flags);
+}
+
 int private_reopen(int at, int flags)
 {
 	struct stat st;

@@ -45,6 +45,8 @@ int private_open(int root, const char *path, int flags);
 int private_open_beneath(int dir, const char *path, int flags, uint64_t resolve);
 /* Opens what AT (O_PATH) names, if that is a regular file. */
 int private_reopen(int at, int flags);
+/* unlinkat(2) of PATH below ROOT, by the rules of private_open(). Errors are ignored. */
+void private_unlink(int root, const char *path, int flags);
 
 /* ---- one file ---- */
 

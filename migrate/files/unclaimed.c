@@ -69,16 +69,6 @@ static int add_with_parents(int root, struct private_file **table, const char *p
 	return r;
 }
 
-static void remove_file(int root, const struct wire_pfile *f)
-{
-	char above[PATH_MAX];
-	_cleanup_close_ int dir = private_parent(f->path, above) ?
-					  private_open(root, above, O_PATH) :
-					  -1;
-
-	unlinkat(dir, basename(f->path), S_ISDIR(f->mode) ? AT_REMOVEDIR : 0);
-}
-
 bool unclaimed_remove(struct private_base *list, char *ret_text, size_t size)
 {
 	_cleanup_close_ int root = private_root(getpid());
@@ -101,7 +91,7 @@ bool unclaimed_remove(struct private_base *list, char *ret_text, size_t size)
 		return false;
 	FOREACH_BACKWARDS(list->files, e)
 		if (top_of(list->files, &e->f)->mark)
-			remove_file(root, &e->f);
+			private_unlink(root, e->f.path, S_ISDIR(e->f.mode) ? AT_REMOVEDIR : 0);
 	format_line(
 		ret_text, size,
 		"the restart had brought back /%.400s%s, which the process has not used and may "

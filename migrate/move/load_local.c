@@ -427,17 +427,10 @@ int load_local_pack(struct load_local *all, bool is_away)
 static int remove_old_versions(void *ctx)
 {
 	const struct load_local *all = ctx;
-	char above[PATH_MAX];
 
 	FOREACH_FILE(all, f)
-	{
-		_cleanup_close_ int dir = f->old_version && private_parent(f->old_version, above) ?
-						  private_open(all->root, above, O_PATH) :
-						  -1;
-
-		if (dir >= 0)
-			unlinkat(dir, basename(f->old_version), 0);
-	}
+		if (f->old_version)
+			private_unlink(all->root, f->old_version, 0);
 	return 0;
 }
 

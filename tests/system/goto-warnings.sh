@@ -194,7 +194,7 @@ gives 'IN_UNMOUNT, seen = 0x2000, read_until(b"-last")
 b"missed" in seen or IN_UNMOUNT in memoryview(seen).cast("I")' False
 stop_driven
 
-step "a process that follows a file loses an unread event on its way home"
+step "a process that follows a file goes home only when it has read its events"
 start_driven follower
 does 'IN_MODIFY, libc = 2, ctypes.CDLL(None)
 save("/tmp/followed", ""); followed = open("/tmp/followed")
@@ -203,7 +203,9 @@ move_says node2
 does 'events = libc.inotify_init(); libc.inotify_add_watch(events, b"/tmp/followed", IN_MODIFY)
 save("/tmp/followed", "line", "a")'
 gives 'has_event(None)' True
-move_says home "process $(running node2 -f follower.py$ | sed -n 1p) loses its unread inotify events: run touch -m on the files that it follows"
+must_fail "has not read all its inotify events" on node1 cfs migrate "$pid" home
+gives 'has_event(0) and bool(os.read(events, 4096))' True
+move_says home
 gives 'has_event(0)' False
 on node1 touch -m /tmp/followed
 gives 'has_event(None)' True

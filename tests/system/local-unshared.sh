@@ -18,7 +18,7 @@ spawn() { on node1 sh -c 'setsid -f "$@" </dev/null >/dev/null 2>&1' sh "${ann[@
 is_warned() { on node1 grep -q "$1" /cluster/driven/warnings; }
 has_said() { [[ $said == *"$1"* ]] || fail "it said: $said; expected to see: $1"; }
 
-step "a move warns of a watcher at home, which takes the open file for closed"
+step "a move is refused while a watcher at home would take the open file for closed"
 on node1 "${ann[@]}" mkdir out
 on node1 "${ann[@]}" touch /dev/shm/input
 start_driven job "${ann[@]}"
@@ -34,11 +34,12 @@ os.read(events, 4096)
 open("seen-closed", "w")'
 eventually 30 "the watcher runs" on node1 test -e /tmp/watching
 for option in --dry-run ""; do
-	said=$(on node1 cfs migrate $option "$pid" node2 2>&1)
-	has_said "watches /tmp/out/result with inotify"
+	must_fail "/tmp/out/result: process" on node1 cfs migrate $option "$pid" node2
 done
+on node1 test ! -e /tmp/seen-closed || fail "the watcher has got IN_CLOSE_WRITE"
+does 'result.close()'
 eventually 30 "the watcher gets IN_CLOSE_WRITE" on node1 test -e /tmp/seen-closed
-gives result.closed False
+moves_silently "$pid" node2
 
 step "a mapping and FIFOs that a process at home uses too"
 does 'for name in ("own", "both"):

@@ -62,8 +62,9 @@ void source_dirs_release(struct source *s);
 /* source_private.c */
 void source_private_check(struct source *s, struct reasons *reasons);
 void source_private_pack(struct source *s, struct reasons *reasons);
-/* source_warnings.c. [worker] For a tree that leaves the node of its files. */
-void source_warn_of_watchers(struct source *s, const struct plan_devs *devs);
+/* source_watchers.c. [worker] For a tree that leaves the node of its files. */
+void source_check_watchers(const struct tree *tree, const struct plan_devs *devs,
+			   struct reasons *reasons);
 
 /* ---- the target (target_dirs.c) ---- */
 

@@ -438,7 +438,7 @@ static int check_data_dirs(struct choice *c)
 	for (size_t i = 0; i < c->s->tree.nr && !r; i++)
 		r = held_all(c->s->tree.procs[i].pid, check_at_home, c);
 	if (!dirs->job)
-		source_warn_of_watchers(c->s, &c->devs);
+		source_check_watchers(&c->s->tree, &c->devs, c->reasons);
 	return r;
 }
 

@@ -251,7 +251,7 @@ static void cut_if_inside(struct source *s)
 	uv_queue_work(s->svc->loop, &leaving_of(s)->work, cut_once, was_cut);
 }
 
-/* Without a cut the new cfs-home wakes the modest watches. At home their next change does. */
+/* Without a cut the new cfs-home wakes the modest watches. At home nobody would. */
 static void pack_files(struct source *s, struct reasons *reasons)
 {
 	struct leaving *l = leaving_of(s);
@@ -265,7 +265,8 @@ static void pack_files(struct source *s, struct reasons *reasons)
 	} else {
 		watch_feed_close(TAKE_PTR(l->feed), true);
 		r = list_at_home(s, &s->tree, &l->list);
-		r = r ? r : are_modest(&l->list) ? 0 : l->status ? l->status : -EAGAIN;
+		if (!r && l->list.nr && (returns(s) || !are_modest(&l->list)))
+			r = l->status ?: -EAGAIN;
 	}
 	if (r == -EAGAIN)
 		reasons_add(reasons,
@@ -276,17 +277,6 @@ static void pack_files(struct source *s, struct reasons *reasons)
 			    "local-watch: the home node cannot take over the inotify watches (%s): "
 			    "try again when the program has ended them",
 			    strerror(-r));
-}
-
-static void warn_if_uncut(struct source *s)
-{
-	const struct leaving *l = leaving_of(s);
-
-	if (l && !l->is_cut && l->list.nr && returns(s))
-		source_warn(s,
-			    "process %d loses its unread inotify events: run touch -m on the files "
-			    "that it follows",
-			    l->list.v[0].pid);
 }
 
 static void release_source(struct source *s)
@@ -392,7 +382,6 @@ const struct transfer watches_transfer = {
 	.source_stage = { [SOURCE_STAGE_CHECK] = begin, [SOURCE_STAGE_STOPPED] = cut_if_inside },
 	.check_files = check_files,
 	.pack_files = pack_files,
-	.committed = warn_if_uncut,
 	.source_release = release_source,
 	.unpack_files = unpack_files,
 	.target_stage[TARGET_STAGE_RESTORE] = pass_instances,

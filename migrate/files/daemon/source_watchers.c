@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Warns if a process that stays waits for the tree to close a file. The kernel reports the end of
+ * Refuses a move if a process that stays waits for the tree to close a file. The kernel reports the end of
  * each open file (IN_CLOSE_WRITE), and a move ends the old node's.
  */
 #include <fcntl.h>
@@ -11,7 +11,6 @@
 
 #include "common/array.h"
 #include "common/cleanup.h"
-#include "common/escape.h"
 #include "common/text_file.h"
 #include "migrate/files/daemon/dirs.h"
 #include "migrate/files/watch/watches.h"
@@ -26,7 +25,7 @@ struct watchers {
 	const struct plan_devs *devs;
 	struct watcher *v;
 	size_t nr;
-	char warning[DIRS_WARNING_MAX];
+	struct reasons *reasons;
 };
 
 static void add_watches(struct watchers *all, pid_t pid, int fd)
@@ -68,7 +67,7 @@ static bool watches(const struct watcher *w, uint64_t dev, uint64_t ino)
 	return w->ino == ino && (w->dev == dev || (!major(dev) && !major(w->dev)));
 }
 
-static int warn_if_watched(void *ctx, const struct held *fd)
+static int refuse_if_watched(void *ctx, const struct held *fd)
 {
 	struct watchers *all = ctx;
 	char above[PATH_MAX];
@@ -81,27 +80,27 @@ static int warn_if_watched(void *ctx, const struct held *fd)
 	for (const struct watcher *w = all->v; w < all->v + all->nr; w++) {
 		if (!watches(w, fd->dev, fd->ino) && !watches(w, dir.st_dev, dir.st_ino))
 			continue;
-		format_line(all->warning, DIRS_WARNING_MAX,
-			    "process %d watches %.200s with inotify, and each move tells it that "
-			    "the file was closed: let it wait for a rename instead",
-			    w->pid, fd->link);
+		reasons_add(all->reasons,
+			    "local-watch fd %d of %d %s: process %d watches it with inotify, and would "
+			    "take the move for its close, so move a parent of both or keep it on /cluster",
+			    fd->fd, fd->pid, fd->link, w->pid);
 		return 1;
 	}
 	return 0;
 }
 
-void source_warn_of_watchers(struct source *s, const struct plan_devs *devs)
+void source_check_watchers(const struct tree *tree, const struct plan_devs *devs,
+			   struct reasons *reasons)
 {
-	const struct tree *tree = &s->tree;
-	struct watchers all = { .devs = devs };
+	struct watchers all = { .devs = devs, .reasons = reasons };
 	bool writes = false;
 
 	for (size_t i = 0; i < tree->nr && !writes; i++)
 		writes = held_fds(tree->procs[i].pid, is_written, (void *)(uintptr_t)devs);
 	if (writes)
 		find_watchers(&all, tree);
-	for (size_t i = 0; i < tree->nr && all.nr && !*all.warning; i++)
-		held_fds(tree->procs[i].pid, warn_if_watched, &all);
-	source_keep_warning(s, TRANSFER_dirs, all.warning);
+	for (size_t i = 0; i < tree->nr && all.nr; i++)
+		if (held_fds(tree->procs[i].pid, refuse_if_watched, &all))
+			break;
 	free(all.v);
 }

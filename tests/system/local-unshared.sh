@@ -39,7 +39,7 @@ done
 on node1 test ! -e /tmp/seen-closed || fail "the watcher has got IN_CLOSE_WRITE"
 does 'result.close()'
 eventually 30 "the watcher gets IN_CLOSE_WRITE" on node1 test -e /tmp/seen-closed
-moves_silently "$pid" node2
+must_be "what the move says" "$(on node1 cfs migrate "$pid" node2 2>&1)" ""
 
 step "a mapping and FIFOs that a process at home uses too"
 does 'for name in ("own", "both"):

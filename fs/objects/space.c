@@ -463,7 +463,8 @@ static bool is_replaced(const struct config *c, const struct config_fs *volume, 
 
 /*
  * In the order of the writers, which can fill a disk that the degraded volumes need as well. They
- * may leave less to those than fill() does, so a byte there counts with as many replicas as the first.
+ * may leave less to those than fill() does, so a byte there counts with as many replicas as the
+ * first.
  */
 static uint64_t fill_volumes(struct volume_space *s, const struct config *c,
 			     const struct config_fs *fs, const struct filling *volumes)

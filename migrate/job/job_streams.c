@@ -8,7 +8,8 @@
 
 /* ---- output ---- */
 
-/* Two different pipes take both output streams, so the terminal's output goes with standard error. */
+/* Two different pipes take both output streams, so the terminal's output goes with standard error.
+ */
 static bool tty_shares_err(const struct jobd *j)
 {
 	return !j->relay.out.tty && !j->relay.err.tty && j->tty.slave >= 0 &&

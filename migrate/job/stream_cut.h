@@ -4,8 +4,8 @@
  * two parts, so a part must end where a write of the job has ended.
  *
  * The kernel puts each write of up to PIPE_BUF bytes into one buffer of the pipe, so cfs-job reads
- * buffer by buffer. It names up to four *cuts* in each part, and the reader writes what lies between
- * two of them in one call. That is at most PIPE_BUF bytes, or full buffers.
+ * buffer by buffer. It names up to four *cuts* in each part, and the reader writes what lies
+ * between two of them in one call. That is at most PIPE_BUF bytes, or full buffers.
  */
 #ifndef CFS_MIGRATE_JOB_STREAM_CUT_H
 #define CFS_MIGRATE_JOB_STREAM_CUT_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Refuses a move if a process that stays waits for the tree to close a file. The kernel reports the end of
- * each open file (IN_CLOSE_WRITE), and a move ends the old node's.
+ * Refuses a move if a process that stays waits for the tree to close a file. The kernel reports the
+ * end of each open file (IN_CLOSE_WRITE), and a move ends the old node's.
  */
 #include <fcntl.h>
 #include <string.h>
@@ -80,10 +80,12 @@ static int refuse_if_watched(void *ctx, const struct held *fd)
 	for (const struct watcher *w = all->v; w < all->v + all->nr; w++) {
 		if (!watches(w, fd->dev, fd->ino) && !watches(w, dir.st_dev, dir.st_ino))
 			continue;
-		reasons_add(all->reasons,
-			    "local-watch fd %d of %d %s: process %d watches it with inotify, and would "
-			    "take the move for its close, so move a parent of both or keep it on /cluster",
-			    fd->fd, fd->pid, fd->link, w->pid);
+		reasons_add(
+			all->reasons,
+			"local-watch fd %d of %d %s: process %d watches it with inotify, and would "
+			"take the move for its close, so move a parent of both or keep it on "
+			"/cluster",
+			fd->fd, fd->pid, fd->link, w->pid);
 		return 1;
 	}
 	return 0;

@@ -306,7 +306,8 @@ Test(meta_flips, garbage_in_the_last_sector_is_damage)
 		}
 		cr_assert_eq(ftruncate(fd, size), 0);
 		run("rm meta/SYNCED");
-		cr_assert_eq(ldb_mend(path, OTHER_BOOT, LDB_SYNCED_MARKED), -EBADMSG, "%d keys", keys);
+		cr_assert_eq(ldb_mend(path, OTHER_BOOT, LDB_SYNCED_MARKED), -EBADMSG, "%d keys",
+			     keys);
 		cr_assert_eq(ldb_mend(path, OTHER_BOOT, LDB_SYNCED_ALL), -EBADMSG, "%d keys", keys);
 	}
 }

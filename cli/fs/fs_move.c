@@ -9,6 +9,7 @@
 #include "cli/fs/fs.h"
 #include "cli/fs/fs_spread.h"
 #include "cli/status/fit.h"
+#include "cluster/config/config_spread.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 
@@ -181,6 +182,11 @@ static int report_placed(const struct cli_node *n, const struct cmd_fs_place *cm
 	const struct config_fs *fs = config_fs_by_id(n->config, cmd->fs);
 	uint32_t node = cmd->add ? cmd->add : cmd->remove;
 
+	if (fs && cmd->add && !config_fs_is_member(fs, node) && config_rack_mates(n->config, fs, node, 0)) {
+		print_error("cfs fs: the new replica of %s has left %s again, because another replica is in that rack: see cfs fs list\n",
+			    fs->name, fs_node_name(n, node));
+		return 1;
+	}
 	if (!fs || config_fs_is_member(fs, node) != !!cmd->add) {
 		fprintf(stderr, "cfs fs: the filesystem was destroyed, or its replicas were changed meanwhile: see cfs fs list\n");
 		return 1;
@@ -236,6 +242,24 @@ static int exchange(struct cli_node *n, const struct config_fs *fs, uint32_t nod
 	return 1;
 }
 
+/* The leader would move a new replica on to a node that has the class (cluster/lease/class_plan.h). */
+static bool refuses_class(const struct config *c, const struct config_fs *fs, const struct config_node *to)
+{
+	const enum disk_class wanted = config_fs_class(fs);
+
+	if (fs->chosen || config_fs_is_member(fs, to->id) || !to->classes || config_node_has_class(to, wanted))
+		return false;
+	for (const struct config_node *n = c->nodes; n < c->nodes + c->nr_nodes; n++) {
+		if (n->state != NODE_UP || n->use != NODE_STORES || config_fs_is_member(fs, n->id) || !config_node_has_class(n, wanted) ||
+		    config_rack_mates(c, fs, n->id, 0) > config_rack_mates(c, fs, to->id, 0))
+			continue;
+		print_error("cfs fs: nothing was changed, because %s has no disk of the class of %s: name %s, or run cfs fs set %s class=any\n",
+			    to->name, fs->name, n->name, fs->name);
+		return true;
+	}
+	return false;
+}
+
 int fs_copies(struct cli_node *n, const struct fs_args *a)
 {
 	const struct config_fs *named = config_fs_by_name(n->config, a->words[1]);
@@ -249,6 +273,8 @@ int fs_copies(struct cli_node *n, const struct fs_args *a)
 		printf("%s has %s on %s\n", fs->name, adds ? "a replica already" : "no replica", node->name);
 		return a->no_wait ? 0 : fs_data_wait(n, fs->id, adds);
 	}
+	if (adds && refuses_class(n->config, fs, node))
+		return 1;
 	if (fs->is_data)
 		return exchange(n, fs, node->id, a->no_wait);
 	return place(n, fs, (struct cmd_fs_place){ fs->id, adds ? node->id : 0, adds ? 0 : node->id }, a->no_wait);

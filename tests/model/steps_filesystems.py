@@ -104,7 +104,11 @@ def copies_node(w):
     if fs.copies == 1:
         w.lab.refuses(f"fs copies remove {fs.name} {holders[0]}", "that is the last replica")
     if fs.copies < w.model.max_copies:
-        w.lab.cfs(f"fs copies add {fs.name} {w.pick(n for n in w.model.storing_nodes() if n not in holders)}")
+        node = w.pick(n for n in w.model.storing_nodes() if n not in holders)
+        result = w.lab.cfs(f"fs copies add {fs.name} {node}", check=False)
+        if w.model.has_classes and f"{node} has no disk of the class" in result.said:
+            return
+        require(not result.returncode or (w.model.racks and "another replica is in that rack" in result.said), result.said)
         fs.copies += 1
     else:
         w.lab.cfs(f"fs copies remove {fs.name} {w.pick(holders)}")

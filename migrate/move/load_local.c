@@ -429,8 +429,10 @@ static int remove_old_versions(void *ctx)
 	const struct load_local *all = ctx;
 
 	FOREACH_FILE(all, f)
-	if (f->old_version)
-		private_unlink(all->root, f->old_version, 0);
+	{
+		if (f->old_version)
+			private_unlink(all->root, f->old_version, 0);
+	}
 	return 0;
 }
 

@@ -57,3 +57,10 @@ step "a command waits only for the class that it sets"
 cfs disk set /run/slow class=ssd --node node1 >/dev/null
 eventually 30 "the replica of home on node1 lies on the wrong class" lies_on home ssd
 cfs fs set home data-class=ssd >/dev/null
+
+step "a new replica is refused on a node from which it would move on"
+cfs fs create single --at /cluster/single --copies 1 --spread on >/dev/null
+cfs fs set single class=hdd >/dev/null
+must_fail "node1 has no disk of the class of single" cfs fs copies add single node1
+cfs fs set single class=any >/dev/null
+must_say "has a verified replica on node1" cfs fs copies add single node1

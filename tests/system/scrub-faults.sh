@@ -131,8 +131,9 @@ for options in inode32 inode32,fs=other; do
 	must_fail "one of 2 hard links" on node2 cfs scrub --status other
 	on node2 umount /cluster
 done
-on node1 rm -r /cluster/other/d
-must_fail "inode $ino, which has no name any more" on node1 cfs scrub --status other
+# Once the file is freed, CFS scrubs by itself and clears the report.
+must_fail "inode $ino, which has no name any more" \
+	on node1 sh -c 'exec 3</cluster/other/d/a; rm -r /cluster/other/d; cfs scrub --status other'
 eventually 30 "the file is freed, and a scrub clears the report" on node1 cfs scrub other >/dev/null
 must_fail "other has a loss of data" on node1 cfs status --check
 on node1 cfs fs acknowledge-loss other >/dev/null

@@ -307,12 +307,12 @@ void heartbeat_send(struct cluster *cl)
 	send_to_others(cl, &req);
 }
 
-/* Named as server, and without its lease: everybody waits for us. */
-static bool is_waited_for(const struct cluster *cl)
+/* Named as server, and without its lease in AHEAD_MS from now: everybody waits for us. */
+static bool is_waited_for(const struct cluster *cl, uint32_t ahead_ms)
 {
 	for (size_t i = 0; i < cl->config->nr_fs; i++)
 		if (cl->config->fs[i].server == cl->id.id &&
-		    cluster_now_ms() >= lease_node_until(&cl->lease_node, cl->config, cl->config->fs[i].id))
+		    cluster_now_ms() + ahead_ms >= lease_node_until(&cl->lease_node, cl->config, cl->config->fs[i].id))
 			return true;
 	return false;
 }
@@ -351,8 +351,11 @@ static void due(uv_timer_t *t)
 
 void heartbeat_hurry(struct cluster *cl, uint32_t ms)
 {
+	/* A filesystem that comes back finds the rest of its old lease, which may end before the next heartbeat. */
+	const uint32_t ahead_ms = ms ? 0 : cl->times.heartbeat_ms + cl->times.server_heartbeat_ms;
+
 	/* The log may tell of the configuration before the first heartbeat. */
-	if (cl->heartbeat_timer.data && !cl->leaving && site_quorum_may_serve(cl) && is_waited_for(cl) &&
+	if (cl->heartbeat_timer.data && !cl->leaving && site_quorum_may_serve(cl) && is_waited_for(cl, ahead_ms) &&
 	    !has_long_had_no_leader(cl))
 		uv_timer_start(&cl->heartbeat_timer, due, ms, cl->times.heartbeat_ms);
 }

@@ -72,3 +72,5 @@ timeout 1200 "$sim" --seed 15086103
 timeout 1200 "$sim" --seed 504417018
 # The only replica has garbage in its last synced log record, and then loses power.
 timeout 1200 "$sim" --seed 315655283
+# A filesystem returns to a node shortly before that node's old lease ends.
+timeout 1200 "$sim" --seed 821339899

@@ -23,6 +23,7 @@
 #include "common/cleanup.h"
 #include "common/dir.h"
 #include "common/nsec.h"
+#include "common/proc.h"
 #include "common/text_file.h"
 #include "common/unix.h"
 #include "migrate/process/held.h"
@@ -245,6 +246,19 @@ int writers_watch(uint32_t author, pid_t first, const char *paths, size_t len)
 	free(w.v);
 	cleanup_close_p(&w.group);
 	return child < 0 ? -errno : r;
+}
+
+/* The watch takes the daemon for the saved job, but the daemon writes for all that are away. */
+void writers_note_change(int file, uint32_t author)
+{
+	uint8_t bytes[AUTHORSHIP_LEN] = { 0 };
+	struct authorship a;
+
+	getxattr(FD_PATH(file), RECORD, bytes, sizeof(bytes));
+	a = authorship_decode(bytes);
+	if (a.author != AUTHOR_NONE && a.author != author && !a.mtime &&
+	    !removexattr(FD_PATH(file), RECORD))
+		fsync(file);
 }
 
 /* ---- at a restart, which may come before the watch has seen the job end ---- */

@@ -16,6 +16,9 @@
  */
 int writers_watch(uint32_t author, pid_t first, const char *paths, size_t len);
 
+/* A job that is away has changed FILE, which may have O_PATH, as AUTHOR. */
+void writers_note_change(int file, uint32_t author);
+
 /* When did the job, which was saved at SAVED_NS with this node's files, end? UINT64_MAX: unknown.
  */
 uint64_t writers_job_end(uint32_t author, uint64_t saved_ns);

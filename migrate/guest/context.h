@@ -88,6 +88,7 @@ struct service {
 	struct declared *declared;
 	uint64_t away_check_at; /* uv_now() of the next one */
 	struct visitor *visitors;
+	bool has_watched_writers; /* since it started (migrate/files/writers.h) */
 	struct unix_end *unix_ends;
 	struct digests *digests;
 	struct events *events;

@@ -64,6 +64,17 @@ for when in while after; do
 	must_be "the log and its copy" "$(lines "$when/log /cluster/w/$when/saved.newer-*/home/ann/$when/log")" "a b a b other"
 done
 
+step "so it does if the other program is away from home"
+visitors=0
+for change in 'echo other >>log' 'printf "a\nb\nother\n" >log'; do
+	scene=visitor$((++visitors))
+	saved $scene 'exec 3>>log; echo a >&3; pause 1; echo b >&3; pause 2' \
+		"$go_on; job=\$!; sh -c 'until [ -e \$0/away ]; do sleep .1; done; $change' \$w </dev/null >/dev/null 2>&1 &
+		cfs migrate \$! node2 && : >\$w/away && wait \$!; kill \$job; sleep 9 & :"
+	must_fail "/home/ann/$scene/log: this file has changed" restart
+	must_be "the log" "$(lines $scene/log)" "a b other"
+done
+
 step "a closed file stops it if the job may have changed it, and else stays as it is"
 saved closed 'echo a >>results; pause 1; echo b >>results; pause 2' "$go_on"
 must_fail "/home/ann/closed/results: this file has changed" restart

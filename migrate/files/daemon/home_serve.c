@@ -11,6 +11,7 @@
 #include "migrate/files/home.h"
 #include "migrate/files/lock_gate.h"
 #include "migrate/files/watch/watch_feed.h"
+#include "migrate/files/writers.h"
 #include "migrate/guest/context.h"
 #include "migrate/guest/quorum.h"
 #include "migrate/guest/guest.h"
@@ -21,7 +22,7 @@
 
 struct visitor {
 	const struct rpc_conn *conn; /* NULL: it has ended */
-	const char *state_dir;
+	struct service *svc;
 	uint32_t uid;
 	struct worker *worker;
 	bool is_over; /* the worker has nothing more to do */
@@ -32,6 +33,9 @@ struct visitor {
 	bool has_rights;
 	struct home home;
 	struct file_server files;
+	bool notes_changes;
+	int changed; /* the file that the question has changed, or below 0 */
+	uv_work_t noting;
 	struct visitor *next;
 };
 
@@ -51,6 +55,30 @@ static void reply(void *arg)
 	rpc_reply(TAKE_PTR(v->rq), v->status, &(struct wire_blob){ v->home.data.buf, (uint32_t)v->home.data.len });
 }
 
+/* [thread pool] The visitor's own thread has given up the right to this. */
+static void note_change(uv_work_t *work)
+{
+	struct visitor *v = work->data;
+
+	writers_note_change(v->changed, file_op_author(v->req));
+	close(v->changed);
+}
+
+static void noted(uv_work_t *work, int status)
+{
+	(void)status;
+	reply(work->data);
+}
+
+static void note_and_reply(void *arg)
+{
+	struct visitor *v = arg;
+
+	v->noting.data = v;
+	if (v->changed < 0 || uv_queue_work(v->svc->loop, &v->noting, note_change, noted))
+		reply(v);
+}
+
 static void hand_back(struct visitor *v, worker_fn fn)
 {
 	worker_back_surely(v->worker, fn, v);
@@ -65,16 +93,18 @@ static void work(void *arg)
 	if (v->type == MSG_home_open) {
 		const struct wire_origin *o = &((const struct msg_home_open_req *)v->req)->origin;
 
-		home_reboot_await(v->state_dir, v->files.shut_down);
+		home_reboot_await(v->svc->conf.state_dir, v->files.shut_down);
 		v->files.has_gate = lock_gate_is_supported();
 		v->status = v->home.root < 0 ? v->home.root : rights_become(&(struct rights){ o->uid, o->gid, o->groups });
 		v->has_rights = !v->status;
 	} else if (v->type == MSG_home_file && v->has_rights) {
 		v->status = file_server_answer(&v->files, v->home.root, v->req, &v->home.data);
+		if (v->notes_changes && file_op_changes(v->req))
+			v->changed = file_server_file_of(&v->files, v->home.root, v->req);
 	} else {
 		v->status = v->has_rights ? home_answer(&v->home, v->type, v->req, &data) : -EPERM;
 	}
-	hand_back(v, reply);
+	hand_back(v, note_and_reply);
 }
 
 static void ask(struct visitor *v, struct rpc_req *rq, enum msg_type type, const void *req)
@@ -86,6 +116,8 @@ static void ask(struct visitor *v, struct rpc_req *rq, enum msg_type type, const
 	v->rq = rq;
 	v->type = type;
 	v->req = req;
+	v->notes_changes = v->svc->has_watched_writers;
+	v->changed = -1;
 	if (worker_do(v->worker, work, v))
 		rpc_reply(TAKE_PTR(v->rq), -ENOMEM, NULL);
 }
@@ -102,7 +134,7 @@ static void on_open(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 		return;
 	}
 	v->conn = conn;
-	v->state_dir = svc->conf.state_dir;
+	v->svc = svc;
 	v->uid = ((const struct msg_home_open_req *)msg)->origin.uid;
 	v->home = (struct home){ .root = private_root(getpid()), .spool = SPOOL_NONE };
 	wire_writer_init(&v->home.data);
@@ -149,7 +181,7 @@ void home_tick(struct service *svc)
 	home_reboot_tick(svc);
 	LL_FOREACH_SAFE(svc->visitors, v, next)
 	{
-		if (!v->is_over)
+		if (!v->is_over || v->rq)
 			continue;
 		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): LL_DELETE has unlinked the freed visitor */
 		LL_DELETE(svc->visitors, v);

@@ -63,6 +63,7 @@ void watch_writers_serve(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, c
 	int r = paths < 0 ? -errno : file_write_all(paths, req->paths.p, req->paths.len, 0);
 
 	(void)conn;
+	svc->has_watched_writers = true;
 	r = r ?: service_spawn(svc, o);
 	if (r < 0)
 		begun(rq, -r, 0);

@@ -36,6 +36,8 @@ int backend_ask_home(struct homefs *fs, struct msg_home_file_req req, struct ans
 	if (!fs->is_greeted && req.op != FILE_HELLO)
 		return -ENOTCONN;
 	fill_strings(&req);
+	if (file_op_changes(&req))
+		file_op_set_author(&req, callers_author(fs));
 	r = home_link_call(fs->link, MSG_home_file, &req, &ret->data);
 	/* The home node has gone back to an older version. */
 	if (r == -ENOSYS) {

@@ -11,9 +11,14 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/stat.h>
 
+#include "cluster/local/authors.h"
+#include "common/bytes.h"
+#include "common/nsec.h"
 #include "common/text_file.h"
 #include "migrate/files/homefs/fs.h"
+#include "migrate/process/tree.h"
 
 static bool is_stranger(fuse_req_t req)
 {
@@ -75,6 +80,33 @@ bool callers_is_outsider(const struct homefs *fs)
 	text_file_read_link("/proc/self/ns/pid", own, sizeof(own));
 	text_file_read_link(PROC_PATH("%d/ns/pid", rq->pid), theirs, sizeof(theirs));
 	return !strcmp(own, theirs);
+}
+
+/* The kernel names no caller when it writes a mapping back. */
+static uint32_t author_of_job(const struct homefs *fs)
+{
+	_cleanup_tree_ struct tree t = { 0 };
+	uint32_t author = AUTHOR_NONE;
+
+	for (size_t i = 1, nr = tree_read(&t, fs->job) ? 0 : t.nr; i < nr && author < AUTHOR_FIRST; i++)
+		author = authors_find(t.procs[i].pid);
+	return author;
+}
+
+uint32_t callers_author(struct homefs *fs)
+{
+	const pid_t thread = fs->request.is_write_back ? 0 : fs->request.pid;
+	struct known_author *known = &fs->authors[(size_t)thread % ARRAY_LEN(fs->authors)];
+	struct stat dir;
+
+	if (stat(AUTHORS_DIR, &dir))
+		return AUTHOR_NONE;
+	if (known->thread != thread || known->dir_ns != nsec_of(dir.st_mtim)) {
+		const uint32_t author = thread ? authors_find(thread) : author_of_job(fs);
+
+		*known = (struct known_author){ thread, author, nsec_of(dir.st_mtim) };
+	}
+	return known->author;
 }
 
 bool callers_is_killed(pid_t thread)

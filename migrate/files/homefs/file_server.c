@@ -737,6 +737,17 @@ static int find_file(struct call *c)
 	return MIN(c->fd, 0);
 }
 
+int file_server_file_of(const struct file_server *s, int root, const struct msg_home_file_req *req)
+{
+	const struct served_file *h = handle_of(s, req->handle);
+	int fd;
+
+	if (!h)
+		return req->handle ? -EBADF : find(root, req->path);
+	fd = fcntl(h->fd, F_DUPFD_CLOEXEC, 0);
+	return fd < 0 ? -errno : fd;
+}
+
 static int find_all(struct call *c)
 {
 	unsigned needs = operations[c->req->op].needs;

@@ -7,6 +7,8 @@
 #ifndef CFS_MIGRATE_FILE_SERVER_H
 #define CFS_MIGRATE_FILE_SERVER_H
 
+#include <fcntl.h>
+
 #include "common/boot.h"
 #include "wire/message.h"
 
@@ -98,6 +100,28 @@ enum {
 	FILE_AS_CALLER = 1 << 1,
 };
 
+/* Does it change a file's contents? */
+static inline bool file_op_changes(const struct msg_home_file_req *req)
+{
+	return req->op == FILE_WRITE || req->op == FILE_STORE || req->op == FILE_ALLOCATE ||
+	       (req->op == FILE_OPEN && req->flags & O_TRUNC) ||
+	       (req->op == FILE_SETATTR && req->flags & FILE_SET_SIZE);
+}
+
+/* Such an operation names its author (writers.h) in a field that version 0.4.0 leaves 0. */
+static inline uint32_t file_op_author(const struct msg_home_file_req *req)
+{
+	return req->op == FILE_SETATTR ? (uint32_t)req->off : req->gid;
+}
+
+static inline void file_op_set_author(struct msg_home_file_req *req, uint32_t author)
+{
+	if (req->op == FILE_SETATTR)
+		req->off = author;
+	else
+		req->gid = author;
+}
+
 /* Initialise with zeros. */
 struct file_server {
 	bool is_greeted;
@@ -111,6 +135,8 @@ struct file_server {
 /* Paths are below ROOT. Replaces the contents of OUT with the answer. 0 or -errno. */
 int file_server_answer(struct file_server *s, int root, const struct msg_home_file_req *req,
 		       struct wire_writer *out);
+/* The file on which REQ acts: a new descriptor, perhaps with O_PATH, or -errno. */
+int file_server_file_of(const struct file_server *s, int root, const struct msg_home_file_req *req);
 /* Takes FD as the open file HANDLE, or closes it. 0 or -errno. */
 int file_server_adopt(struct file_server *s, uint64_t handle, int fd);
 /* Closes all files, which releases their locks. */

@@ -144,6 +144,11 @@ struct homefs {
 	struct file_server local; /* serves the copies */
 	struct wire_writer local_answer;
 	struct wire_writer caller; /* the data of callers_attach() */
+	struct known_author {
+		pid_t thread;
+		uint32_t author;
+		uint64_t dir_ns; /* the mtime of AUTHORS_DIR at that time */
+	} authors[16];
 	uint64_t copy_bytes, copy_max;
 	unsigned nr_copies;
 	struct node *fetching;
@@ -220,6 +225,8 @@ int callers_attach(fuse_req_t req, struct msg_home_file_req *call);
 bool callers_is_restore(fuse_req_t req);
 /* Does the current request come from CRIU, CFS or another process that is not the job's? */
 bool callers_is_outsider(const struct homefs *fs);
+/* The author of the current request (cluster/local/authors.h). */
+uint32_t callers_author(struct homefs *fs);
 /* Has this thread got a fatal signal, or is it gone? */
 bool callers_is_killed(pid_t thread);
 

@@ -224,10 +224,13 @@ static void stub_gone(struct deputy *d)
 	d->gone = true;
 	uv_poll_stop(&d->from_stub);
 	close_streams(d);
-	if (d->over)
+	if (d->over) {
 		uv_stop(&d->loop);
-	else
-		deputy_signals_from_stub(d, &(struct signalfd_siginfo){ .ssi_signo = SIGKILL });
+		return;
+	}
+	if (d->root && !d->told_to_end)
+		log_info("deputy", "the stub of process %d has ended, so the process gets SIGKILL", d->root);
+	deputy_signals_from_stub(d, &(struct signalfd_siginfo){ .ssi_signo = SIGKILL });
 }
 
 /* False: the stub has nothing more to say now. */

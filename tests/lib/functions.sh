@@ -121,7 +121,7 @@ lab_cleanup()
 		echo "ended with status $status by: $command (called on lines ${lines% 0})"
 		lab status || true
 		for node in $(lab status 2>/dev/null | awk '{ print $1 }'); do
-			lab log "$node" 2>/dev/null | grep -aE ' error |Assertion' | tail -n 3 | sed "s/^/$node: /" || true
+			lab log "$node" 2>/dev/null | grep -aE ' error |Assertion|SIGKILL' | tail -n 3 | sed "s/^/$node: /" || true
 		done
 		for node in $(lab status 2>/dev/null | awk '{ print $1 }'); do
 			echo "--- $node, end of cfsd.log"

@@ -10,6 +10,7 @@
 
 #include "common/by_id.h"
 #include "common/cleanup.h"
+#include "common/log.h"
 #include "common/unix.h"
 #include "migrate/move/source_state.h"
 #include "wire/errors.h"
@@ -261,6 +262,9 @@ static int deliver(uint32_t pid, const uint64_t *start_ticks, const struct msg_p
 		return -ESRCH;
 	if (req->by && req->by != p.uid && req->by != p.saved_uid)
 		return -EPERM;
+	if (req->signo == SIGKILL)
+		log_info("pids", "process %u gets SIGKILL from %s", pid,
+			 start_ticks ? "a job that has moved" : "a stand-in on another node");
 	info.si_pid = (pid_t)req->sender;
 	info.si_uid = req->by;
 	info.si_value.sival_ptr = (void *)(uintptr_t)req->value;

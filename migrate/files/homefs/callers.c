@@ -88,7 +88,8 @@ static uint32_t author_of_job(const struct homefs *fs)
 	_cleanup_tree_ struct tree t = { 0 };
 	uint32_t author = AUTHOR_NONE;
 
-	for (size_t i = 1, nr = tree_read(&t, fs->job) ? 0 : t.nr; i < nr && author < AUTHOR_FIRST; i++)
+	for (size_t i = 1, nr = tree_read(&t, fs->job) ? 0 : t.nr; i < nr && author < AUTHOR_FIRST;
+	     i++)
 		author = authors_find(t.procs[i].pid);
 	return author;
 }

@@ -373,6 +373,25 @@ void shard_fill_step(struct volume *v)
 
 /* ---- for others ---- */
 
+/*
+ * Only a volume of the first epoch is made again in its place, because a later one's log would not
+ * begin with an empty store.
+ */
+void shard_fill_replace_if_gone(struct volume *v)
+{
+	const struct config *c = v->svc->config;
+	const struct config_fs *fs = job_settings(v);
+
+	if (!fs || !fs->stripe || !volume_is_ours(v) || fs->nr_in_sync > 1 || !v->store ||
+	    v->nr_workers || v->resync || store_is_formatted(v->store) ||
+	    volume_now_ms(v) < v->salvage_due_ms || !config_shard_is_spare(c, fs) ||
+	    config_shard_is_former(c, fs))
+		return;
+	v->salvage_due_ms = volume_now_ms(v) + RETRY_MS;
+	job_order(v, CMD_shard_make,
+		  &(struct cmd_shard_make){ fs->stripe, fs->slot, fs->id, fs->server });
+}
+
 bool shard_fill_is_busy(const struct volume *v)
 {
 	const struct config_fs *fs = job_settings(v);

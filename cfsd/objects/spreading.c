@@ -160,6 +160,8 @@ void spreading_tick(struct volume *v)
 	struct object_service *s;
 
 	request_retry_all(v, WAIT_OBJECTS);
+	if (!v->serves)
+		shard_fill_replace_if_gone(v);
 	if (!may_work(v))
 		return;
 	s = &v->serving->objects;

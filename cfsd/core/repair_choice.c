@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cfsd/core/repair_choice.h"
 
+#include <string.h>
 #include <sys/param.h>
+
+enum { SPLICES_MAX = 256 };
 
 bool repair_accepts(uint64_t stored, struct repair_offer offer, uint64_t *ret_sum)
 {
@@ -20,6 +23,27 @@ bool repair_accepts(uint64_t stored, struct repair_offer offer, uint64_t *ret_su
 		return false;
 	*ret_sum = offer.claimed;
 	return true;
+}
+
+bool repair_splice(uint64_t stored, const uint8_t ours[BLOCK_SIZE], uint8_t theirs[BLOCK_SIZE])
+{
+	const uint8_t *const versions[] = { ours, theirs, ours };
+	uint8_t both[BLOCK_SIZE];
+
+	for (size_t at = 1, nr = 0; at < BLOCK_SIZE && nr < SPLICES_MAX; at++) {
+		if (ours[at] == theirs[at] || ours[at - 1] != theirs[at - 1])
+			continue;
+		nr++;
+		for (size_t first = 0; first < 2; first++) {
+			memcpy(both, versions[first], at);
+			memcpy(both + at, versions[first + 1] + at, BLOCK_SIZE - at);
+			if (checksum_of(both) == stored) {
+				memcpy(theirs, both, BLOCK_SIZE);
+				return true;
+			}
+		}
+	}
+	return false;
 }
 
 /* A replica that stays away is waited for once, and not again for each block. */

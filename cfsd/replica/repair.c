@@ -236,6 +236,19 @@ static int sync_file(struct store *s, void *ctx)
 		       meta_sync(store_meta(s));
 }
 
+/* As repair_splice(), with the first LEN bytes that this replica has of that block. */
+static bool splice_with_own(struct store *s, uint64_t ino, uint64_t block, size_t len,
+			    uint64_t stored, uint8_t theirs[BLOCK_SIZE])
+{
+	uint8_t ours[BLOCK_SIZE];
+
+	if (!checksum_is_real(stored) ||
+	    checksums_read_raw(store_checksums(s), ino, block, 1, ours) < 0)
+		return false;
+	memset(ours + len, 0, BLOCK_SIZE - len);
+	return repair_splice(stored, ours, theirs);
+}
+
 /* 1: the block is replaced; 0: the other replica's is no better. */
 static int take_block(struct volume *v, const struct damaged_chunk *c, uint64_t block,
 		      const uint8_t *bytes, struct repair_offer offer)
@@ -263,6 +276,8 @@ static int take_block(struct volume *v, const struct damaged_chunk *c, uint64_t 
 			undecided_warn(v, ino, off);
 		return transfer_replace_block(s, ino, block, visible, len, sum) ?: 1;
 	}
+	if (splice_with_own(s, ino, block, len, ours, visible))
+		return transfer_replace_block(s, ino, block, visible, len, ours) ?: 1;
 	/* The former primary had a write that this replica lacks, or the other way round. */
 	if (offer.may_replace_unsynced && offer.claimed > CHECKSUM_BAD && len &&
 	    !(c->undecided >> block % CHUNK_BLOCKS & 1) && undecided_may_exist(v) &&

@@ -74,3 +74,5 @@ timeout 1200 "$sim" --seed 504417018
 timeout 1200 "$sim" --seed 315655283
 # A filesystem returns to a node shortly before that node's old lease ends.
 timeout 1200 "$sim" --seed 821339899
+# A block rots on two replicas, and the third loses an unsynced append to it.
+timeout 1200 "$sim" --seed 1068572326

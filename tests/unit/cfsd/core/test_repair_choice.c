@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include <criterion/criterion.h>
+#include <string.h>
 
 #include "cfsd/core/repair_choice.h"
 
@@ -56,4 +57,21 @@ Test(repair_choice, each_silent_replica_is_waited_for_once)
 	cr_assert_not(repair_may_keep(2 | 4, seen, now, now));
 	cr_assert_not(repair_may_keep(1, seen, long_ago + 1, now));
 	cr_assert(repair_may_keep(1, seen, long_ago, now), "it is connected, and cannot answer");
+}
+
+Test(repair_choice, a_rotten_block_and_an_older_one_give_the_right_one)
+{
+	uint8_t right[BLOCK_SIZE], ours[BLOCK_SIZE], theirs[BLOCK_SIZE];
+
+	for (size_t rot = 0; rot < BLOCK_SIZE; rot += 300) {
+		const bool is_in_write = rot >= 2000 && rot < 2500;
+
+		memset(theirs, 'a', BLOCK_SIZE);
+		memcpy(right, theirs, BLOCK_SIZE);
+		memset(right + 2000, 'b', 500);
+		memcpy(ours, right, BLOCK_SIZE);
+		ours[rot] = 'x';
+		cr_assert_eq(repair_splice(checksum_of(right), ours, theirs), !is_in_write);
+		cr_assert_eq(!memcmp(theirs, right, BLOCK_SIZE), !is_in_write);
+	}
 }

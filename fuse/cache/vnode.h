@@ -78,6 +78,7 @@ struct vnode {
 	bool void_pages;       /* what it writes back of them now is refused (ships.c) */
 	bool fill_refused;     /* A READ into its pages was told of a loss, which no program has heard of yet. */
 	bool dropping;	       /* the notifier is at its pages */
+	uint64_t dropping_fh;  /* Not 0: the open of this number drops the pages, but may not have taken its reply yet. */
 	uint8_t nr_drops_owed; /* So many drops at most must end before the pages of an answered revoke are gone. */
 	uint8_t nr_drops_old;  /* The same for the pages that it had under a TOKEN_STORE which is going or gone. */
 	bool has_store_pages;  /* It has got pages under TOKEN_STORE since. */

@@ -174,6 +174,7 @@ void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct
 {
 	struct request *rq = request_new(req, ino);
 	struct fstree *t;
+	struct vnode *in;
 
 	if (!rq)
 		return;
@@ -181,10 +182,12 @@ void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct
 		reply_err(rq, -ENOMEM);
 		return;
 	}
+	in = vnode_find(rq->t->vnodes, rq->ino);
+	fuse_op_note_used(in, fi->fh);
 	/* Only reads past the pages name an owner of locks. */
 	rq->fills = rq->in_pages = !fi->lock_owner;
 	rq->size = size;
-	rq->end.size = vnode_find(rq->t->vnodes, rq->ino)->kernel_size;
+	rq->end.size = in->kernel_size;
 	rq->msg.read.ino = rq->ino;
 	rq->msg.read.off = (uint64_t)off;
 	rq->bytes = rq->msg.read.len = (uint32_t)size;
@@ -432,6 +435,8 @@ void fuse_op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size,
 	}
 	if (fi->writepage)
 		msg->flags |= WRITE_PAGES;
+	else
+		fuse_op_note_used(in, fi->fh);
 	if (in->nr_mappable)
 		msg->flags |= WRITE_STORE;
 	if (kill_priv)

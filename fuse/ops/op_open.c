@@ -200,13 +200,21 @@ static void drop_writer(struct vnode *in, int flags)
 		in->nr_writers--;
 }
 
+void fuse_op_note_used(struct vnode *in, uint64_t fh)
+{
+	if (FH_NUMBER(fh) >= in->dropping_fh)
+		in->dropping_fh = 0;
+}
+
 void fuse_op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct fstree *t = fstree_of(req, ino);
 	struct vnode *in = vnode_find(t->vnodes, fstree_ino(t, ino));
 
-	if (in)
+	if (in) {
+		fuse_op_note_used(in, fi->fh);
 		fuse_op_unlock_file(t, in, fi->fh);
+	}
 	if (in && in->nr_mappable && is_mappable(fi))
 		in->nr_mappable--;
 	if (in)
@@ -222,16 +230,19 @@ void fuse_op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 }
 
 /* How the kernel shall treat its pages and the close of this file. */
-static void set_reply_flags(struct request *rq, const struct vnode *in)
+static void set_reply_flags(struct request *rq, struct vnode *in)
 {
 	struct fstree *t = rq->t;
 	uint64_t ino = in->ino;
 	struct cache *c = t->cache;
 
 	rq->fi.fh = ++rq->t->m->last_fh;
-	rq->fi.keep_cache = fstree_cache_usable(rq->t) && cache_pages_kept(c, ino, is_mappable(&rq->fi));
-	if (!rq->fi.keep_cache)
+	if (!fstree_cache_usable(t) || !cache_pages_kept(c, ino, is_mappable(&rq->fi))) {
+		in->dropping_fh = rq->fi.fh;
 		cache_pages_dropped(c, ino);
+	}
+	/* The opener drops the pages when it runs again, and a later opener may run first. */
+	rq->fi.keep_cache = !in->dropping_fh;
 	/* Through the page cache the kernel would cut a write(2) at the end of a page, and others append in between. */
 	rq->fi.direct_io = !!(rq->fi.flags & O_APPEND);
 	/*

@@ -79,6 +79,8 @@ void fuse_op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name);
 #define FH_APART (UINT64_C(1) << 61)
 /* Reading it sets the atime. */
 #define FH_TOUCHES (UINT64_C(1) << 60)
+/* A program has used the open file FH, so its open(2) has returned. */
+void fuse_op_note_used(struct vnode *in, uint64_t fh);
 void fuse_op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 /* The reply to a create has brought an inode and a hold of it: counts the open and answers. */

@@ -76,3 +76,5 @@ timeout 1200 "$sim" --seed 315655283
 timeout 1200 "$sim" --seed 821339899
 # A block rots on two replicas, and the third loses an unsynced append to it.
 timeout 1200 "$sim" --seed 1068572326
+# A second program opens a file before the first opener has dropped its stale pages.
+timeout 1200 "$sim" --seed 882805828

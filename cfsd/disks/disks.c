@@ -390,6 +390,13 @@ int disks_discard_replica(struct disks *ds, uint32_t fs)
 	return disks_set_place(ds, none) ?: ds->is_managed;
 }
 
+bool disks_have_replica(struct disks *ds, uint32_t fs)
+{
+	LOCK_SCOPE(&ds->lock);
+
+	return place_or_none(ds, fs).disk != DISK_NONE;
+}
+
 uint32_t disks_next_replica(struct disks *ds, uint32_t after)
 {
 	LOCK_SCOPE(&ds->lock);

@@ -38,6 +38,7 @@ int disks_assign_replica(struct disks *ds, uint32_t fs);
 uint32_t disks_find_replica(struct disks *ds, uint32_t fs, char ret_dir[PATH_MAX]);
 /* The replica is closed and not needed. 1: it will be deleted. 0: the table does not have it. */
 int disks_discard_replica(struct disks *ds, uint32_t fs);
+bool disks_have_replica(struct disks *ds, uint32_t fs);
 /* The next filesystem with a replica in the table, by id; 0: none. */
 uint32_t disks_next_replica(struct disks *ds, uint32_t after);
 

@@ -349,8 +349,10 @@ static void lane_hears(void *arg)
 			doors_guard(l->rpc, &l->config);
 			rpc_check_gate(l->rpc);
 		}
-		if (n->fs && !disks_is_fenced(l->all->conf.service.disks, n->fs))
+		if (n->fs && !disks_is_fenced(l->all->conf.service.disks, n->fs)) {
 			lane_table_move(&l->all->table, n->fs, NULL, l);
+			file_service_receive(l->svc, n->fs);
+		}
 		file_service_config(l->svc, n->config);
 		config_unref(n->config);
 		break;
@@ -375,12 +377,17 @@ static void tell(struct lane *l, struct news news)
 	post(l->mailbox, lane_hears, n);
 }
 
-static void start_if_needed(struct lanes *all, struct lane *l, const struct config_fs *fs)
+static bool is_member(const struct lanes *all, const struct config_fs *fs)
 {
-	int r = l && !l->svc && fs && config_fs_is_member(fs, all->conf.service.self) ? start_thread(all, l) : 0;
+	return fs && config_fs_is_member(fs, all->conf.service.self);
+}
+
+static void start_for(struct lanes *all, struct lane *l, uint32_t fs)
+{
+	int r = l && !l->svc ? start_thread(all, l) : 0;
 
 	if (r < 0)
-		log_error("fs", "%s: its thread cannot start: %s; raise the limits of cfsd and restart it", fs->name, strerror(-r));
+		log_error("fs", "the thread of filesystem %u cannot start: %s; raise the limits of cfsd and restart it", fs, strerror(-r));
 }
 
 struct passage {
@@ -396,7 +403,8 @@ static void complete_passage(const struct passage *p)
 
 	if (all->left || all->stopped)
 		return;
-	start_if_needed(all, p->to, config_fs_by_id(all->config, p->fs));
+	if (is_member(all, config_fs_by_id(all->config, p->fs)) || disks_have_replica(all->conf.service.disks, p->fs))
+		start_for(all, p->to, p->fs);
 	if (p->to->svc)
 		tell(p->to, (struct news){ .type = NEWS_CONFIG, .config = config_ref(all->config), .fs = p->fs });
 	else
@@ -445,7 +453,8 @@ void lanes_config(struct lanes *all, const struct config *c)
 {
 	config_set(&all->config, c);
 	for (size_t i = 0; i < c->nr_fs && !all->left; i++)
-		start_if_needed(all, lane_of(all, c->fs[i].id), &c->fs[i]);
+		if (is_member(all, &c->fs[i]))
+			start_for(all, lane_of(all, c->fs[i].id), c->fs[i].id);
 	/* The caller's own lane is last, for it may take its time. */
 	for (size_t i = (size_t)(all->end - all->lanes); i-- > 0;)
 		if (all->lanes[i].svc)

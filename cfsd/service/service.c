@@ -349,6 +349,12 @@ void file_service_config(struct file_service *svc, const struct config *c)
 		uv_timer_start(&svc->timer, try_again, RETRY_FIRST_MS, RETRY_FIRST_MS);
 }
 
+void file_service_receive(struct file_service *svc, uint32_t fs)
+{
+	if (disks_have_replica(svc->conf.disks, fs))
+		(void)BY_ID_ADD(svc->retries, svc->nr_retries, fs);
+}
+
 void file_service_lease(struct file_service *svc, uint32_t fs)
 {
 	struct volume *v = volume_find(svc, fs);

@@ -22,6 +22,8 @@ int file_service_new(const struct file_service_conf *conf, const struct file_ser
 		     struct file_service **ret_svc);
 /* A newer configuration. The service keeps a reference, so C may not change any more. */
 void file_service_config(struct file_service *svc, const struct config *c);
+/* Another service has passed FS on. Its copy is opened or removed, as the next configuration says. */
+void file_service_receive(struct file_service *svc, uint32_t fs);
 /* The lease on FS has begun or ended: serves it, or stops at once. */
 void file_service_lease(struct file_service *svc, uint32_t fs);
 /* The node is about to end: what it serves goes to others that can, within MS, then LEFT. */

@@ -22,8 +22,9 @@ struct repair_offer {
 bool repair_accepts(uint64_t stored, struct repair_offer offer, uint64_t *ret_sum);
 
 /*
- * Two versions of a block fail the checksum STORED, as when one has rotted and the other has lost an
- * unsynced write. True: the beginning of one and the end of the other match, and THEIRS is now that.
+ * Two versions of a block fail the checksum STORED, as when one has rotted and the other has lost
+ * an unsynced write. True: the beginning of one and the end of the other match, and THEIRS is now
+ * that.
  */
 bool repair_splice(uint64_t stored, const uint8_t ours[BLOCK_SIZE], uint8_t theirs[BLOCK_SIZE]);
 

@@ -658,6 +658,7 @@ struct asking {
 	uint64_t ino, size;
 	uint32_t nr_upsets, passes;
 	uint8_t nr_asks_heard;
+	bool is_believed;
 	bool is_news; /* Somebody waits, and another mount has just changed the file. */
 	uint32_t late_number; /* of the reply that it waits for; a later one is newer than the question */
 	mailbox_fn go;
@@ -679,7 +680,7 @@ static void send_ask(struct asking *a, const struct vnode *in)
 		a->nr_asks_heard = in->nr_asks_heard;
 	}
 	uv_timer_start(&a->timer, watch_ask_for_end, STUCK_MS, STUCK_MS);
-	inval_ask(a->m->inval, fstree_fuse_ino(a->t, a->ino), on_asked, a);
+	inval_ask(a->m->inval, fstree_fuse_ino(a->t, a->ino), &a->is_believed, on_asked, a);
 }
 
 static void on_ask_timer(uv_timer_t *timer)
@@ -711,13 +712,13 @@ void pages_ask_heard(struct fstree *t, uint64_t ino)
 		in->nr_asks_heard++;
 }
 
-/* A WRITE or a short READ makes the kernel ignore even the answer to the notifier, and it may keep too large a size. */
+/* A WRITE, a short READ or an older reply can make the kernel ignore the answer to the notifier, and keep too large a size. */
 static void on_asked(void *ctx)
 {
 	struct asking *a = ctx;
 	struct vnode *in = a->t->m->inval ? vnode_find(a->t->vnodes, a->ino) : NULL;
 
-	if (in && (in->nr_upsets != a->nr_upsets || in->nr_writes || in->nr_drops_owed)) {
+	if (in && (!a->is_believed || in->nr_upsets != a->nr_upsets || in->nr_writes || in->nr_drops_owed)) {
 		in->kernel_size = VNODE_SIZE_UNSURE;
 		if (++a->passes < ASKS_MAX) {
 			ask_after_late_reply(a, in);

@@ -183,18 +183,22 @@ int attach_proc(const char *dir, char *path, size_t len, struct attach_device *d
 	return r;
 }
 
-void attach_look(const char *dir, uint64_t ino, bool anew, struct statx *ret_st)
+bool attach_look(const char *dir, uint64_t ino, bool anew, struct statx *ret_st)
 {
+	struct statx told = { 0 };
 	int fd;
 
-	*ret_st = (struct statx){ 0 };
+	*ret_st = told;
 	if (unshare(CLONE_FS) < 0 || chdir(dir) < 0)
-		return;
+		return true;
 	fd = fuse_handle_open(AT_FDCWD, ino);
 	if (fd >= 0) {
-		statx(fd, "", AT_EMPTY_PATH | (anew ? AT_STATX_FORCE_SYNC : AT_STATX_DONT_SYNC), STATX_SIZE, ret_st);
+		if (anew)
+			statx(fd, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_SIZE, &told);
+		statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_SIZE, ret_st);
 		close(fd);
 	}
 	if (chdir("/") < 0)
 		log_warn("mount", "%s stays busy, because a thread of its daemon cannot change to /: %s", dir, strerror(errno));
+	return !told.stx_mask || told.stx_size == ret_st->stx_size;
 }

@@ -32,9 +32,10 @@ int attach_proc(const char *dir, char *path, size_t len, struct attach_device *d
 void attach_remove_proc(const char *path);
 /*
  * The kernel's attributes of the inode INO, or zeros if it does not tell. ANEW makes it ask first.
- * Either way this is for a thread that may wait for the loop.
+ * Either way this is for a thread that may wait for the loop. False: the kernel has asked, but has
+ * kept another size than that of the answer.
  */
-void attach_look(const char *dir, uint64_t ino, bool anew, struct statx *ret_st);
+bool attach_look(const char *dir, uint64_t ino, bool anew, struct statx *ret_st);
 
 /* Is the cluster's filesystem mounted on DIR, and nothing over it? */
 bool attach_is_mounted(const char *dir);

@@ -44,6 +44,7 @@ struct item {
 	uint64_t dir;
 	struct prune prune; /* If this has an inode, INO is its lane. */
 	bool asks;
+	bool *ret_believed; /* May be NULL. */
 	uint64_t *ret_size; /* If this is set, the kernel's size is only read into it. */
 	struct statx *ret_st; /* The same for all of its attributes. */
 	bool unmounts; /* It is about no inode. */
@@ -184,7 +185,10 @@ static void carry_out(struct inval *iv, struct item *it)
 		return;
 	}
 	if (it->asks || it->ret_size || it->ret_st) {
-		attach_look(iv->dir, it->ino, it->asks, &st);
+		bool believed = attach_look(iv->dir, it->ino, it->asks, &st);
+
+		if (it->ret_believed)
+			*it->ret_believed = believed;
 		if (it->ret_st)
 			*it->ret_st = st;
 		if (it->ret_size)
@@ -420,9 +424,9 @@ bool inval_lower_growth(struct inval *iv, uint64_t fuse_ino, uint64_t size, cons
 	return true;
 }
 
-void inval_ask(struct inval *iv, uint64_t fuse_ino, mailbox_fn done, void *ctx)
+void inval_ask(struct inval *iv, uint64_t fuse_ino, bool *ret_believed, mailbox_fn done, void *ctx)
 {
-	tell(iv, &(struct item){ .ino = fuse_ino, .asks = true, .done = done, .ctx = ctx });
+	tell(iv, &(struct item){ .ino = fuse_ino, .asks = true, .ret_believed = ret_believed, .done = done, .ctx = ctx });
 }
 
 void inval_ask_now(struct inval *iv, uint64_t fuse_ino, mailbox_fn done, void *ctx)

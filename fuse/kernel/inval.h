@@ -39,10 +39,10 @@ void inval_grown(struct inval *iv, uint64_t fuse_ino, uint64_t size, bool *ret_k
 /* Lowers the size of the inval_grown() with this CTX, even to 0. False: a thread has taken it already. */
 bool inval_lower_growth(struct inval *iv, uint64_t fuse_ino, uint64_t size, const void *ctx);
 /*
- * Makes the kernel ask for the inode's attributes. The answer it believes: what overtakes that to others, and makes the kernel
- * ignore it, comes from this thread alone. Then DONE.
+ * Makes the kernel ask for the inode's attributes, in turn with the other notifications. Then DONE. RET_BELIEVED may be NULL. It
+ * becomes false if the kernel has ignored the size, as it does when a program takes an older reply meanwhile.
  */
-void inval_ask(struct inval *iv, uint64_t fuse_ino, mailbox_fn done, void *ctx);
+void inval_ask(struct inval *iv, uint64_t fuse_ino, bool *ret_believed, mailbox_fn done, void *ctx);
 /*
  * The same out of turn, for an inode whose notifications may wait for a READ. They can overtake the answer, and DONE may wait for
  * that READ as well.

@@ -51,7 +51,7 @@ static void answer_after_guess(struct request *rq, const struct wire_attr *attr)
 		reply_attr(rq, attr);
 	} else if (rq->guesses_at_ask != t->nr_guesses && t->m->inval) {
 		rq->guesses_at_ask = t->nr_guesses;
-		inval_ask(t->m->inval, fstree_fuse_ino(t, attr->ino), root_asked, rq);
+		inval_ask(t->m->inval, fstree_fuse_ino(t, attr->ino), NULL, root_asked, rq);
 	} else if (rq->guesses_at_start != t->nr_guesses) {
 		reply_err(rq, -ESTALE);
 	} else {

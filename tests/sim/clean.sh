@@ -78,3 +78,5 @@ timeout 1200 "$sim" --seed 821339899
 timeout 1200 "$sim" --seed 1068572326
 # A second program opens a file before the first opener has dropped its stale pages.
 timeout 1200 "$sim" --seed 882805828
+# A program takes an older size so late that the kernel ignores the newer one.
+timeout 1200 "$sim" --seed 882807005

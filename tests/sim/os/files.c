@@ -250,19 +250,21 @@ pid_t __wrap_gettid(void)
 	return INT32_MAX;
 }
 
-void __wrap_attach_look(const char *dir, uint64_t ino, bool anew, struct statx *ret_st)
+bool __wrap_attach_look(const char *dir, uint64_t ino, bool anew, struct statx *ret_st)
 {
 	struct fuse_attr a;
+	bool believed;
 
 	(void)dir;
 	task_set_tag((uint32_t)gettid());
 	task_enter_kernel();
-	a = kernel_look(os_self->kernel, ino, anew);
+	believed = kernel_look(os_self->kernel, ino, anew, &a);
 	task_leave_kernel();
 	task_set_tag(0);
 	*ret_st = (struct statx){
 		.stx_mode = (uint16_t)a.mode, .stx_uid = a.uid, .stx_gid = a.gid, .stx_size = a.size
 	};
+	return believed;
 }
 
 WRAPS(prune_name);

@@ -298,18 +298,21 @@ void kernel_shrink(struct kernel *k)
 				name_drop(dir, d->name);
 }
 
-struct fuse_attr kernel_look(struct kernel *k, uint64_t nodeid, bool anew)
+bool kernel_look(struct kernel *k, uint64_t nodeid, bool anew, struct fuse_attr *ret_attr)
 {
 	_cleanup_inode_ struct inode *in = inode_ref(cached_inode(k, nodeid));
-	struct fuse_attr attr;
+	struct fuse_attr told;
+	bool was_told = false;
 
+	*ret_attr = (struct fuse_attr){ 0 };
 	if (!in || attr_refresh(k, k->root) < 0)
-		return (struct fuse_attr){ 0 };
+		return true;
 	if (anew) {
 		in->old_times = true; /* AT_STATX_FORCE_SYNC */
-		attr_get(k, in, &attr);
+		was_told = attr_get(k, in, &told) == 0;
 	}
-	return in->attr;
+	*ret_attr = in->attr;
+	return !was_told || told.size == in->attr.size;
 }
 
 void kernel_prune(struct kernel *k, uint64_t nodeid)

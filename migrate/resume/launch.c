@@ -119,7 +119,7 @@ static int give_notice(const struct msg_job_start_req *start, const struct resum
 
 	if (spool >= 0)
 		return file_write_all(spool, d->notice, strlen(d->notice), 0);
-	print_error("%s", d->notice);
+	fputs(d->notice, stderr);
 	return 0;
 }
 

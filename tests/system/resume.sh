@@ -45,7 +45,7 @@ step "a job that is killed before its first checkpoint says that it starts over"
 job="--resume=saved --every 1h sh -c 'echo runs; until [ -e early ]; do sleep 0.1; done' >early.out"
 must_be "the status" "$(interrupt node1 "$job" 'test -s early.out' KILL)" 137
 said=$(user node2 "touch early; cfs run 2>&1 $job")
-[[ $said == *"starts from its beginning"* ]] || fail "it said: $said"
+[[ $said == *"starts from its beginning: check the files to which it appends" ]] || fail "it said: $said"
 
 step "--files takes closed files back"
 user node1 "mkdir d; mv c.hold d"

@@ -27,7 +27,7 @@ must_fail "users can rename" on node1 cfs fs create data --type shared --source 
 
 step "a tree like any other, on all nodes"
 on node1 mkdir /cluster/old
-on node1 cfs run --node node2 sh -c 'touch /cluster/runs; until cat /cluster/old/data/file 2>/dev/null; do sleep 0.1; done' >"$dir/job" </dev/null &
+on node1 cfs run --node node2 sh -c 'touch /cluster/runs; until grep . /cluster/old/data/file 2>/dev/null; do sleep 0.1; done' >"$dir/job" </dev/null &
 eventually 10 "a job runs" on node1 test -e /cluster/runs
 on node1 cfs fs create data --type shared --source "bind:$dir/data" --at /cluster/old/data \
 	--before "echo before >>$dir/\$(hostname)" --after "echo after >>$dir/\$(hostname)"

@@ -214,8 +214,24 @@ static void tell_class(const struct target *t, const json_t *disk)
 			       "");
 }
 
-/* The node tells the cluster a moment later, and the next command may depend on it. */
-static void await_class(const struct target *t, enum disk_class disk_class)
+static bool is_class_known(const struct config_node *node, const json_t *disks,
+			   enum disk_class disk_class)
+{
+	const json_t *disk;
+	bool has = false;
+	size_t i;
+
+	json_array_foreach(disks, i, disk)
+		has |= field_is(disk, "class", disk_class == CLASS_SSD ? "ssd" : "hdd") &&
+		       (field_is(disk, "state", "ok") || field_is(disk, "state", "failed"));
+	return has == config_node_has_class(node, disk_class);
+}
+
+/*
+ * The node tells the cluster a moment later which classes it has gained or lost, and the next
+ * command may depend on both.
+ */
+static void await_classes(const struct target *t, const json_t *disks)
 {
 	enum { TRIES = 50, PAUSE_MS = 100 };
 	_cleanup_config_ const struct config *c = NULL;
@@ -223,7 +239,8 @@ static void await_class(const struct target *t, enum disk_class disk_class)
 	for (int i = 0; i < TRIES && cli_ask_config(t->cli, ASK_MS, &c, NULL) > 0; i++) {
 		const struct config_node *node = config_node_by_id(c, t->node->id);
 
-		if (!node || config_node_has_class(node, disk_class))
+		if (!node || (is_class_known(node, disks, CLASS_SSD) &&
+			      is_class_known(node, disks, CLASS_HDD)))
 			return;
 		uv_sleep(PAUSE_MS);
 	}
@@ -237,8 +254,8 @@ static int set_class(struct target *t, const struct disk_args *a)
 				     NULL;
 
 	tell_class(t, find(disks, t->dir));
-	if (disks && !field_is(find(disks, t->dir), "state", "unused"))
-		await_class(t, a->disk_class);
+	if (disks)
+		await_classes(t, disks);
 	return !disks;
 }
 
@@ -287,8 +304,10 @@ static int change(struct target *t, const struct disk_args *a)
 		return wait_until_empty(t);
 	printf("%s on %s %s\n", ESCAPED_PATH(t->dir), t->node->name,
 	       adds ? "takes replicas" : "is being emptied: see cfs disk list");
-	if (adds && t->cli->config->level >= CONFIG_STORAGE_LEVEL)
+	if (adds && t->cli->config->level >= CONFIG_STORAGE_LEVEL) {
 		tell_class(t, find(disks, t->dir));
+		await_classes(t, disks);
+	}
 	return 0;
 }
 

@@ -55,6 +55,7 @@ must_be "the disks of node1" "$(disks_say node1 "*[(d['class'], d['class_guessed
 
 step "a command waits only for the class that it sets"
 cfs disk set /run/slow class=ssd --node node1 >/dev/null
+must_fail "needs such a disk on 3 nodes" cfs fs set root class=hdd
 eventually 30 "the replica of home on node1 lies on the wrong class" lies_on home ssd
 cfs fs set home data-class=ssd >/dev/null
 

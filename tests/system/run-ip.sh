@@ -42,9 +42,11 @@ must_fail "user 1234 may not use 10.99.0.253" user_run --ip 10.99.0.253 true
 step "a member of the range's group gets a free address of each family, and the node's routes"
 on node1 cfs ip add 10.99.0.253-10.99.0.255 --group 77
 on node1 cfs ip add fd99::fe/127 --user 1234
-must_be "what the job sees" "$(user_run --ip auto sh -c 'echo $(hostname -I; ls /sys/class/net; ip route get 192.0.2.1 | grep -o "via [^ ]*")' 2>&1)" \
-	"cfs run: the job has the address 10.99.0.253 fd99::ff
-10.99.0.253 fd99::ff eth0 lo via 10.99.0.254"
+look='echo $(hostname -I; ls /sys/class/net; ip route get 192.0.2.1 | grep -o "via [^ ]*")'
+# The job and cfs run write at the same time, each to its own stream.
+must_be "what the job sees" "$({ user_run --ip auto sh -c "$look" 2>&1 >&3 | sed 's/^/stderr: /'; } 3>&1 | sort)" \
+	"10.99.0.253 fd99::ff eth0 lo via 10.99.0.254
+stderr: cfs run: the job has the address 10.99.0.253 fd99::ff"
 
 step "the next job gets the same address, and can use the cluster"
 must_be "the job's output" "$(run --ip 10.99.0.253 sh -c 'cat /cluster/proc/self/cantmove >/dev/null; cfs run -n node2 hostname')" node2

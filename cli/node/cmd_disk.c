@@ -222,7 +222,7 @@ static bool is_class_known(const struct config_node *node, const json_t *disks,
 	size_t i;
 
 	json_array_foreach(disks, i, disk)
-		has |= field_is(disk, "class", disk_class == CLASS_SSD ? "ssd" : "hdd") &&
+		has |= field_is(disk, "class", disk_class_name(disk_class)) &&
 		       (field_is(disk, "state", "ok") || field_is(disk, "state", "failed"));
 	return has == config_node_has_class(node, disk_class);
 }

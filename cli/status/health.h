@@ -39,6 +39,24 @@ static inline unsigned health_closed_ports(const struct health_map *m, size_t so
 	return nr;
 }
 
+/* Nothing listens there: a cfsd that has just ended stays UP until the leader misses it. */
+static inline bool health_refuses_all(const struct health_map *m, size_t target)
+{
+	bool has_refused = false;
+
+	if (target >= m->nr_targets || m->has_answered[target])
+		return false;
+	for (size_t source = 0; source < m->nr_sources; source++)
+		for (unsigned port = 0; port < NODE_PORTS; port++) {
+			const uint8_t state = m->states[source][target][port];
+
+			if (state != PORT_REFUSED && state != PORT_UNKNOWN)
+				return false;
+			has_refused |= state == PORT_REFUSED;
+		}
+	return has_refused;
+}
+
 enum health_remedy {
 	REMEDY_JOIN, /* the cluster has too few nodes */
 	REMEDY_START, /* `other` is not up */

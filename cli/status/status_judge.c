@@ -178,6 +178,12 @@ static void judge_nodes(struct status *s)
 			       down_node_remedy(s, n), "node %s is not up%s%s", n->name,
 			       s->quorum && n->state == NODE_COMINGUP ? " yet" : "",
 			       n->use == NODE_DRAINED ? " (it is drained)" : "");
+		else if (health_refuses_all(&s->health.map, health_index_of(&s->health.map, n->id)))
+			report(s, STATUS_DEGRADED, "node_down", ABOUT(.node = n->name),
+			       json_sprintf("Start cfsd on %s. If it runs, check that node's "
+					    "firewall.",
+					    n->name),
+			       "node %s refuses all connections", n->name);
 		if (status_node_is_up(s, i) && !site_quorum_allows(n->site_quorum))
 			report(s, STATUS_DEGRADED, "corosync", ABOUT(.node = n->name),
 			       json_string(site_quorum_remedy(n->site_quorum)),
@@ -434,7 +440,7 @@ static void judge_links(struct status *s)
 
 	for (size_t from = 0; from < m->nr_sources; from++)
 		for (size_t to = 0; to < m->nr_targets; to++)
-			if (health_closed_ports(m, from, to))
+			if (health_closed_ports(m, from, to) && !health_refuses_all(m, to))
 				report(s, STATUS_DEGRADED, "unreachable",
 				       ABOUT(.node = node_name_of(s->config, m->ids[to]),
 					     .other = node_name_of(s->config, m->ids[from])),

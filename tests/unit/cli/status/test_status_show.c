@@ -85,6 +85,31 @@ Test(large_status, thousands_of_outdated_mounts_take_a_few_lines)
 	cr_expect(strstr(output, "  n8: /cluster\n  and 4992 more"), "%s", output);
 }
 
+/* Counts the problems of KIND with n3, if its ports are in STATE for n1 and n2. */
+static size_t count_with_ports(enum port_state state, const char *kind)
+{
+	struct health_map *m = &status.health.map;
+	const json_t *problem;
+	size_t i, nr = 0;
+
+	*m = (struct health_map){ { 1, 2, 3 }, 3, 3, { true, true } };
+	for (size_t source = 0; source < 2; source++)
+		memset(m->states[source][2], state, NODE_PORTS);
+	status_judge(&status);
+	json_array_foreach(status.problems, i, problem)
+		nr += field_is(problem, "kind", kind) && field_is(problem, "node", "n3");
+	return nr;
+}
+
+Test(large_status, a_node_is_down_as_soon_as_nothing_listens_there)
+{
+	cr_expect_eq(count_with_ports(PORT_REFUSED, "node_down"), 1);
+	cr_expect_eq(count_with_ports(PORT_REFUSED, "unreachable"), 0);
+	cr_expect_eq(count_with_ports(PORT_SILENT, "node_down"), 0);
+	cr_expect_eq(count_with_ports(PORT_SILENT, "unreachable"), 2);
+	cr_expect_eq(count_with_ports(PORT_UNKNOWN, "node_down"), 0);
+}
+
 Test(large_status, json_omits_nothing)
 {
 	json_auto_t *all = json_loadb(output, capture(status_print_json), 0, NULL);

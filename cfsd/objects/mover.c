@@ -37,10 +37,16 @@ static uint64_t quiet_ms(const struct volume *v)
 		       (uint64_t)(job_settings(v)->spread_after_s ?: CONFIG_SPREAD_AFTER_S) * 1000;
 }
 
+/* What files are owed was judged as if the disks would fill evenly. They need not. */
 static uint32_t choose_volume(const struct volume *v, uint32_t size)
 {
-	return object_client_choose(v->svc->objects, &(struct space_wish){ job_settings(v), size,
-									   .frees_own = true });
+	struct space_wish wish = { job_settings(v), size, .frees_own = true };
+	const uint32_t place = object_client_choose(v->svc->objects, &wish);
+
+	if (place || !v->serving->objects.reservations.owed)
+		return place;
+	wish.may_use_reserve = true;
+	return object_client_choose(v->svc->objects, &wish);
 }
 
 /* ---- one chunk ---- */

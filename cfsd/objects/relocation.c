@@ -130,8 +130,8 @@ static uint32_t choose_place(struct volume *v, struct relocation_job *job)
 			return place;
 		job->goal = GOAL_VOLUME;
 	}
-	wish.frees_objects = space_move_frees(c, fs, job->from.place,
-					      space_cost_of_replicas(c, fs));
+	wish.may_use_reserve = space_move_frees(c, fs, job->from.place,
+						space_cost_of_replicas(c, fs));
 	return object_client_choose(v->svc->objects, &wish);
 }
 

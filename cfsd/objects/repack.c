@@ -340,7 +340,7 @@ static void begin_put(struct volume *v, struct repack_job *job)
 			job->to.place :
 			object_client_choose(v->svc->objects,
 					     &(struct space_wish){ job_settings(v), job->to.size,
-								   .frees_objects = true });
+								   .may_use_reserve = true });
 	if (!place && awaits_space && fetch_is_within(&job->fetched, FETCH_MS))
 		return;
 	if (r < 0 || !place) {

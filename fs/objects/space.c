@@ -219,11 +219,11 @@ static double cost_of(const struct volume_space *s, const struct config *c,
 		if (!space_node_is_usable(s, c, node, now_ms))
 			return 0;
 		if (d && usable < wish->size &&
-		    (!(wish->frees_objects ||
+		    (!(wish->may_use_reserve ||
 		       (wish->frees_own && config_fs_in_sync(wish->fs, node))) ||
 		     d->free < wish->size + ROOM_LOW))
 			return 0;
-		any_fits |= usable >= wish->size || wish->frees_objects;
+		any_fits |= usable >= wish->size || wish->may_use_reserve;
 		cost += (volume->server == wish->primary ? 5 : 8 + weight * load_of(s, node)) /
 			(double)MAX(usable, wish->size);
 	}

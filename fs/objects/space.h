@@ -41,8 +41,8 @@ struct space_wish {
 	uint32_t size;
 	bool frees_own; /* The filesystem's own replicas get as much smaller. */
 	uint32_t primary; /* Its volumes come first, unless their disks are much fuller; 0: none. */
-	bool frees_objects; /* Larger objects go when this one is stored, so it may use the reserve.
-			     */
+	/* Larger objects go when this one is stored, or a file has been promised the space. */
+	bool may_use_reserve;
 };
 
 /* For an object that is to be coded. */

@@ -56,3 +56,16 @@ on node2 sh -ec 'dd if=/dev/zero of=/cluster/sparse bs=4M count=2 seek=1 conv=fs
 eventually 30 "df counts them" holds free_mib -le $((before - 35))
 fill /cluster/other
 on node2 dd if=/dev/zero of=/cluster/sparse bs=4M count=7 seek=3 conv=notrunc,fsync status=none
+on node2 rm -f /cluster/sparse /cluster/other
+eventually 120 "the space is back" holds free_mib -ge $((before - 10))
+
+step "it can be written when the free space has ended up on one disk"
+on node1 install -o 1234 /dev/null /cluster/reserved
+as_user node2 fallocate -l ${size}M /cluster/reserved
+roomy=$(says node1 '*[f["server"] for f in s["filesystems"] if f["name"] == "root"]')
+for node in node{1..4}; do
+	# shellcheck disable=SC2016
+	[[ $node == "$roomy" ]] ||
+		on "$node" sh -ec 'fallocate -l $(($(df -m --output=avail /var/lib/cfs | tail -1) - 34))M /var/lib/cfs/ballast'
+done
+as_user node2 dd if=/dev/zero of=/cluster/reserved bs=1M count=28 conv=notrunc,fsync status=none

@@ -94,7 +94,7 @@ take_over
 log=99 undo node1 stop
 lab heal node1
 job_must_be_refused
-eventually 20 "all replicas are in sync" all_in_sync
+eventually 20 "the cluster is healthy" on node1 cfs status --check >/dev/null
 
 step "the job's node crashes"
 on node1 cfs fs move second node1

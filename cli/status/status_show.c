@@ -554,6 +554,7 @@ static void print_table(const struct status *s, bool is_short)
 	tiers_print_problems(s->tier_problems);
 	print_kind(s, "missing", "MISSING DATA");
 	print_kind(s, "under_replicated", "TOO FEW REPLICAS");
+	print_kind(s, "shards", "TOO FEW SHARDS");
 	print_kind(s, "spreading", "SPREADING");
 	print_kind(s, "snapshot_schedule", "SNAPSHOTS");
 	print_warnings(s, "snapshot_removed", "SNAPSHOT REMOVED");

@@ -86,6 +86,7 @@ must_have_sums node3 home/d "$sums"
 eventually 180 "the spare node has taken a slot of each set" survives home 1
 for node in node4 node5; do eventually 60 "$node is removed" cfs node remove $node >/dev/null; done
 must_say "lacks shards: it survives 1 more fault" cfs status --check
+must_say "TOO FEW SHARDS: .* join a node" cfs status
 on node2 sh -ec 'head -c 9M /dev/urandom >/cluster/home/new; cfs sync'
 
 step "the redundancy returns with new nodes"

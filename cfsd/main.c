@@ -89,7 +89,7 @@ enum { OPT_FOREGROUND = 'f', OPT_STATE = 's', OPT_LOG = 'l', OPT_READERS = 'r', 
 static const struct argp_option options[] = {
 	{ "state-dir", OPT_STATE, "DIR", 0, "State of this node (default $CFS_STATE_DIR, or " STATE_DIR_DEFAULT ")", 0 },
 	{ "log-level", OPT_LOG, "LEVEL", 0, "error, warn, info (default) or debug", 0 },
-	{ "readers", OPT_READERS, "N", 0, "Maximum number of reader threads for a filesystem (default 8)", 0 },
+	{ "readers", OPT_READERS, "N", 0, "Maximum number of reader threads for each serving thread (default 8)", 0 },
 	{ "tls-threads", OPT_TLS_THREADS, "N", 0, "Maximum number of threads that encrypt bulk data (default 8; 0 with fewer than 4 processors)", 0 },
 	{ "memory", OPT_MEMORY, "SIZE", 0, "Memory for the caches and buffers of all replicas (default 512M)", 0 },
 	{ "rdma", OPT_RDMA, "MODE", 0, "Bulk data over InfiniBand or RoCE: auto (default), off, or require a usable device", 0 },

@@ -405,7 +405,10 @@ static void on_where(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const
 	if (route_locate(svc, &next.cpid, &p) || (p.pid && tree_has_ended(p.pid))) {
 		route_reply(rq, MSG_where, -ESRCH, "");
 	} else if (p.pid) {
+		struct tree_proc proc;
+
 		rep.node = svc->conf.node_id;
+		rep.start = p.guest || tree_proc_read(p.pid, &proc) ? 0 : proc.start;
 		rpc_reply(rq, 0, &rep);
 	} else {
 		next.hops++;

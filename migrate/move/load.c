@@ -56,6 +56,8 @@ struct messages {
 	size_t len;
 };
 
+#define START_UNKNOWN UINT64_MAX /* in a checkpoint of 0.4.0 or earlier */
+
 struct load {
 	struct service *svc;
 	struct rpc_req *rq;
@@ -64,6 +66,7 @@ struct load {
 	struct saved saved;
 	uint64_t move;
 	uint32_t target, cpid; /* where it goes; what it was made of */
+	uint64_t start; /* of that process, as in the message where */
 	char job[JOB_ID_MAX], images_path[256];
 	bool decided;
 	struct messages begin, files, restore;
@@ -517,7 +520,8 @@ static void read_directory(uv_work_t *w)
 	r = saved_open(l->req->dir, &reader, tls, &l->saved, &head, &node, key);
 	if (!r)
 		check_signer(l, node, key);
-	if (!r && sscanf(head, "pid %u saved %" SCNu64 " user %u", &l->cpid, &saved_s, &user) != 3)
+	l->start = START_UNKNOWN;
+	if (!r && sscanf(head, "pid %u saved %" SCNu64 " user %u start %" SCNu64, &l->cpid, &saved_s, &user, &l->start) < 3)
 		r = -EBADMSG;
 	l->local.saved_ns = saved_s * NSEC_PER_SEC;
 	/* What a user has saved is his alone (source_save.c); root may have saved anybody. */
@@ -750,7 +754,10 @@ static void ask_next(struct load *l)
 /* Its node may be off: nobody can say then that it lives. */
 static void take_where(struct load *l, int status, const struct msg_where_rep *rep)
 {
-	if (!status && !rep->error && !l->req->force) {
+	/* A process can join a job by a move, but never leaves one. */
+	const bool is_another = !status && rep->start && l->start != START_UNKNOWN && rep->start != l->start;
+
+	if (!status && !rep->error && !is_another && !l->req->force) {
 		refuse(l, -EBUSY, "process %u, which was saved, still runs on %s: end it, or use --force if another process "
 		       "has that pid now", l->cpid,
 		       service_node_name(l->svc, rep->node));

@@ -583,7 +583,8 @@ static void write_rest(uv_work_t *w)
 		r = add_images(sv);
 	if (!r)
 		r = source_save_copies(s, &sv->saved, &what);
-	snprintf(head, sizeof(head), "pid %u\nsaved %lld\nuser %u\n", s->p.cpid, (long long)time(NULL), s->p.uid);
+	snprintf(head, sizeof(head), "pid %u\nsaved %lld\nuser %u\nstart %llu\n", s->p.cpid, (long long)time(NULL), s->p.uid,
+		 s->p.guest ? 0ULL : s->tree.procs[0].start);
 	snprintf(tls, sizeof(tls), "%s/tls", s->svc->conf.state_dir);
 	if (!r)
 		r = saved_seal(&sv->saved, head, tls);

@@ -238,3 +238,12 @@ save_own() # NAME COMMAND
 save_own zombie "python3 -c 'import os, time; os.fork() or os._exit(0); os.mkdir(\"zombie.ready\"); time.sleep(300)'"
 must_fail "more privileges" save_own closed \
 	"python3 -c 'import ctypes, os, time; ctypes.CDLL(None).prctl(4, 0, 0, 0, 0); os.mkdir(\"closed.ready\"); time.sleep(300)'"
+
+step "a later process with the saved one's pid does not stop the restart"
+pid=$(on node1 sh -c 'cd /cluster/w; setsid sh -c "until [ -e end ]; do sleep .1; done" </dev/null >/dev/null 2>&1 & echo $!')
+on node1 cfs checkpoint "$pid" /cluster/saved/reused
+on node1 kill "$pid"
+take_pid() { on node1 sh -c 'echo $(($0 - 1)) >/proc/sys/kernel/ns_last_pid; sleep 600 >/dev/null 2>&1 & [ $! = $0 ] || ! kill $!' "$pid"; }
+eventually 10 "the pid is in use again" take_pid
+on node1 touch /cluster/w/end
+on node2 cfs restart /cluster/saved/reused

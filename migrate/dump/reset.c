@@ -79,6 +79,17 @@ enum reset_history reset_examine(int file, const struct reset_point *then,
 	return history;
 }
 
+bool reset_job_has_written(int file, const struct reset_point *then)
+{
+	uint8_t bytes[AUTHORSHIP_LEN] = { 0 };
+	struct authorship a;
+
+	if (fgetxattr(file, AUTHORSHIP_XATTR, bytes, sizeof(bytes)) < 0)
+		return false;
+	a = authorship_decode(bytes);
+	return then->author != AUTHOR_NONE && a.author == then->author && a.mtime > then->mtime;
+}
+
 /* ---- what to do ---- */
 
 /*

@@ -78,6 +78,9 @@ uint32_t reset_load_author(const char *dir);
 enum reset_history reset_examine(int file, const struct reset_point *then,
 				 struct reset_point *ret_base);
 
+/* Has the job's author certainly changed FILE since THEN? */
+bool reset_job_has_written(int file, const struct reset_point *then);
+
 /* A directory for replaced files, which is made for the first one. They keep their paths in it. */
 struct reset_keeper {
 	char dir[PATH_MAX + 32]; /* at first a template of mkdtemp(3) */

@@ -301,7 +301,10 @@ static bool is_open_elsewhere(const struct wire_pfile *now)
 	       errno == EAGAIN;
 }
 
-/* Only what the job has made and saved goes without a copy. */
+/*
+ * Only what the job has made and saved goes without a copy. After a crash, a local disk does not
+ * tell who has changed that since.
+ */
 static int clear_away(struct restoring *s, const struct wire_pfile *now)
 {
 	const struct job_file *made = made_earlier(s, now);
@@ -309,7 +312,7 @@ static int clear_away(struct restoring *s, const struct wire_pfile *now)
 
 	if ((geteuid() && now->uid != geteuid()) || is_open_elsewhere(now))
 		return TAKEN;
-	if (!made || !(made->flags & FILE_HAS_COPY) ||
+	if (!made || !(made->flags & FILE_HAS_COPY) || !s->conf->ended_cleanly ||
 	    nsec_to_timespec(now->ctime).tv_sec > s->watch->dir->last_write)
 		r = keep(s, now);
 	return !r && remove(now->path) ? -errno : r;

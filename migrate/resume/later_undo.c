@@ -42,6 +42,13 @@ static enum reset_history examine(const char *path, const struct reset_point *th
 	return reset_examine(file, then, ret_base);
 }
 
+static bool job_has_written(const char *path, const struct reset_point *then)
+{
+	_cleanup_close_ int file = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+
+	return reset_job_has_written(file, then);
+}
+
 static bool is_new(const struct job_file *row)
 {
 	return row->flags & (REPORT_CREATED | REPORT_RENAMED) && !(row->flags & REPORT_OPENED);
@@ -100,6 +107,9 @@ static struct change judge_old(const struct undoing *u, const struct job_file *r
 		return c;
 	case HISTORY_UNKNOWN:
 	case HISTORY_MIXED:
+		/* The crash has come before the file's row. */
+		if (!row->flags && job_has_written(row->path, &point))
+			return (struct change){ UNDO_IMPOSSIBLE, now->size > point.size };
 		return (struct change){ row->flags ? UNDO_IMPOSSIBLE : UNDO_NOTHING,
 					row->flags & REPORT_APPENDS };
 	default:

@@ -94,14 +94,14 @@ must_fail "another program has changed this file" restart
 must_be "the logs" "$(lines 'log.1 log')" "a other"
 
 # Runs SCRIPT under --resume, and kills it after a checkpoint and the steps that follow go.1.
-crashed() # SCRIPT
+crashed() # SCRIPT [MEANWHILE]
 {
 	user node1 "cat >job <<'JOB'
 wait_for() { : >at.\$1; until [ -e go.\$1 ]; do sleep .2; done; }
 $1
 JOB
 		cfs run --resume=\$PWD/saved --every 1h sh job </dev/null & await '[ -e at.1 ]'; kill \$!; wait
-		: >go.1; cfs run --resume=\$PWD/saved --every 1h sh job </dev/null & await '[ -e at.2 ]'; sleep 1; kill -KILL \$!; wait; : >go.2" 2>/dev/null
+		: >go.1; cfs run --resume=\$PWD/saved --every 1h sh job </dev/null & await '[ -e at.2 ]'; ${2:-:}; sleep 1; kill -KILL \$!; wait; : >go.2" 2>/dev/null
 }
 resume() { user node2 "cfs run --resume=\$PWD/saved $* sh job </dev/null"; }
 
@@ -123,3 +123,16 @@ must_be "the results" "$(lines results)" "a b other"
 user node3 'sed -i /b/d results'
 resume --with-changes
 must_be "the results" "$(lines results)" "a other b"
+
+step "it also stops if the crash has come before CFS had listed the file"
+scene=unlisted
+crashed 'echo a >>results; wait_for 1; echo b >>results; wait_for 2'
+user node3 'echo other >>results; truncate --size 0 saved/*/later'
+must_fail "it would repeat what it has appended to /cluster/w/unlisted/results" resume
+
+step "after a crash it keeps a local file that it replaces, because another program may have written it"
+scene=local
+crashed 'echo a >>/tmp/results; wait_for 1; wait_for 2' 'echo other >>/tmp/results'
+said=$(user node1 'cfs run --resume=$PWD/saved sh job </dev/null' 2>&1)
+[[ $said == *"has undone later changes to /tmp/results"* ]] || fail "the restart says: $said"
+must_be "the copy" "$(lines "${said##* from }/tmp/results")" "a other"

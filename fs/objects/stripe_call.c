@@ -150,11 +150,6 @@ static bool is_read(const struct stripe_call *sc)
 /* After a read from the slot has failed. */
 static void ask_next_twin(struct slot_call *s)
 {
-	/* The volume knows that before the configuration does. */
-	if (s->status == -ENODATA) {
-		s->source->stock = SHARDS_LACKING;
-		s->status = -ENOENT;
-	}
 	s->is_damaged |= s->status == -EIO;
 	s->source->is_silent = s->status != -EIO && s->status != -ENOENT;
 	if (take_source(s))

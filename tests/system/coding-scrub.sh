@@ -46,5 +46,6 @@ cfs fs set home pack=off >/dev/null
 on node2 sh -ec 'rm -r /cluster/home/d; mkdir /cluster/home/e; for n in $(seq 270); do
 	dd if=/dev/urandom of=/cluster/home/e/f$n bs=256K seek=4 count=2 conv=fsync status=none; done; cfs sync'
 eventually 180 "all data is coded" is_coded home $((270 << 19))
+cfs fs move home node3 >/dev/null # node2 would save the last 16 MiB from its cache
 damage_all_shards
 must_be "the number of lost files" "$(listed e | wc -l)" 270

@@ -43,8 +43,9 @@ start_from_fixture()
 	local node pid pids=()
 	# Virtual machines often lack protection keys, and the saved program has none.
 	export CFS_CPU_IGNORE=pku,ospke
-	# Without these the restart would be refused before it resets the files.
-	CFS_CPU_IGNORE+=,rtm,avx512f,avx512dq,avx512cd,avx512bw,avx512vl
+	# The fixtures come from processors of Intel and of AMD. Without these, the other kind would
+	# refuse the restart before it resets the files.
+	CFS_CPU_IGNORE+=,rtm,avx512f,avx512dq,avx512cd,avx512bw,avx512vl,sse4a,clzero
 	lab up 3 --no-start
 	! has_manifest storage || restore_disk_and_bucket
 	for node in "${nodes[@]}"; do

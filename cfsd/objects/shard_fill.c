@@ -399,6 +399,20 @@ bool shard_fill_is_busy(const struct volume *v)
 	return state_of(v)->is_running || (fs && fs->lacks_shards);
 }
 
+bool shard_fill_may_lack(struct volume *v)
+{
+	const struct config_fs *fs = job_settings(v);
+	unsigned causes;
+	uint64_t loss;
+
+	if (!fs || !fs->stripe || v->svc->config->level < CONFIG_TWINS_LEVEL)
+		return false;
+	if (!v->serving || fs->lacks_shards || shard_fill_is_unchecked(v))
+		return true;
+	causes = data_loss_of_shards(v, &loss);
+	return !loss || (causes && loss != state_of(v)->filled_loss);
+}
+
 void shard_fill_serve_list(struct request *r)
 {
 	const struct msg_shard_list_req *req = r->msg;
@@ -406,6 +420,11 @@ void shard_fill_serve_list(struct request *r)
 	VIEW_SCAN(s, store_view(r->v->store), meta_key_behind(KEY_DENTRY(INODE_ROOT, req->after)),
 		  VIEW_SAME_NUMBER);
 
+	/* The asker would take its list for complete. */
+	if (shard_fill_may_lack(r->v) && !job_settings(r->v)->lacks_shards) {
+		reply_when_committed(r, -EREMCHG);
+		return;
+	}
 	for (size_t nr = 0, len; nr < OBJECT_NAMES_MAX && view_next(&s); nr++) {
 		const char *text = meta_key_name(s.at.key, s.at.klen, &len);
 		struct object_name name;

@@ -13,6 +13,8 @@ void shard_fill_step(struct volume *v);
 /* For a volume that is not served: if its only replica is gone, the slot gets a new volume here. */
 void shard_fill_replace_if_gone(struct volume *v);
 bool shard_fill_is_busy(const struct volume *v);
+/* Even if the configuration does not say so yet. An absent shard then proves no deletion. */
+bool shard_fill_may_lack(struct volume *v);
 /* The message shard_list. */
 void shard_fill_serve_list(struct request *r);
 void shard_fill_release(struct object_service *s);

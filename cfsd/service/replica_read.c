@@ -10,12 +10,14 @@
 #include <sys/param.h>
 #include <sys/stat.h>
 
+#include "cfsd/objects/shard_fill.h"
 #include "cfsd/replica/sources.h"
 #include "cfsd/service/readers.h"
 #include "cfsd/store/checksum.h"
 #include "cfsd/store/damage.h"
 #include "common/cleanup.h"
 #include "fs/inode/dentry.h"
+#include "fs/objects/client.h"
 #include "fs/ops/content.h"
 
 struct replica_read {
@@ -149,6 +151,13 @@ void replica_read_serve(struct volume *v, struct rpc_conn *conn, struct rpc_req 
 	begin_read(v, rq, msg, false);
 }
 
+static int absence_error(struct volume *v)
+{
+	if (!volume_may_answer(v))
+		return -EREMCHG;
+	return shard_fill_may_lack(v) ? OBJECT_MAY_LACK : -ENOENT;
+}
+
 void replica_read_object(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq,
 			 const void *msg)
 {
@@ -159,8 +168,10 @@ void replica_read_object(struct volume *v, struct rpc_conn *conn, struct rpc_req
 	(void)conn;
 	if (!r)
 		r = dentry_load(store_view(v->store), INODE_ROOT, m->entry, &de);
-	if (r < 0)
-		rpc_reply(rq, r == -ENOENT && !volume_may_answer(v) ? -EREMCHG : r, NULL);
+	if (r == -ENOENT)
+		rpc_reply(rq, absence_error(v), NULL);
+	else if (r < 0)
+		rpc_reply(rq, r, NULL);
 	else
 		begin_read(v, rq,
 			   &(struct msg_read_replica_req){

@@ -140,7 +140,7 @@ static void fail_attempt(struct object_call *call, int err)
 	leave_attempt(call);
 	call->nr_damaged += err == -EIO;
 	if (call->rq.verb != OBJECT_GET || is_tier || place_is_stripe(call->rq.place) ||
-	    err == -ENOENT || err == -ENOMEM)
+	    err == -ENOENT || err == OBJECT_MAY_LACK || err == -ENOMEM)
 		call->error = err;
 	if (call->rq.verb == OBJECT_PUT && !is_tier)
 		space_pause_volume(&cl->space, call->rq.place, now_ms(cl) + PAUSE_MS);

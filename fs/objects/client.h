@@ -3,9 +3,14 @@
 #ifndef CFS_FS_OBJECTS_CLIENT_H
 #define CFS_FS_OBJECTS_CLIENT_H
 
+#include <errno.h>
+
 #include "fs/objects/object.h"
 #include "fs/objects/space.h"
 #include "fs/objects/transfer.h"
+
+/* In place of -ENOENT, from a shard volume that may not have all its shards. No disk says this. */
+enum { OBJECT_MAY_LACK = -ESRCH };
 
 struct object_call;
 struct object_client;

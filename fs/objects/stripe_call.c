@@ -150,6 +150,9 @@ static bool is_read(const struct stripe_call *sc)
 /* After a read from the slot has failed. */
 static void ask_next_twin(struct slot_call *s)
 {
+	/* Until the configuration shows that too, the volume counts as silent. */
+	if (s->status == OBJECT_MAY_LACK && s->source->stock != SHARDS_WHOLE)
+		s->status = -ENOENT;
 	s->is_damaged |= s->status == -EIO;
 	s->source->is_silent = s->status != -EIO && s->status != -ENOENT;
 	if (take_source(s))

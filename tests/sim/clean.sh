@@ -80,3 +80,5 @@ timeout 1200 "$sim" --seed 1068572326
 timeout 1200 "$sim" --seed 882805828
 # A program takes an older size so late that the kernel ignores the newer one.
 timeout 1200 "$sim" --seed 882807005
+# A rebuild asks a shard volume that has just been made anew, and still counts as whole.
+timeout 1200 "$sim" --seed 971601377

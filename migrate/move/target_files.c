@@ -124,7 +124,7 @@ static void refuse_missing(struct question *q, int error)
 	else if (error == -EACCES)
 		refuse(q, error, word, "its user may not open it on the target");
 	else if (error == -ENOENT && plan_is_kernel_path(q->req->path))
-		refuse(q, error, word, "it does not exist on the target: wait until the process has closed or left it");
+		refuse(q, error, word, "it does not exist on the target: try again when the process has closed or left it");
 	else
 		refuse(q, error, word, error == -ENOENT ? "it does not exist on the target: put it on /cluster" : strerror(-error));
 }

@@ -147,6 +147,7 @@ static const struct {
 	{ "gone-file", "wait until the process closes it, or restart the program" },
 	{ "init", OF_NODE },
 	{ "inotify", MOVE_BOTH },
+	{ "kernel-file", "try again when it is closed, or start the program on the other node with cfs run" },
 	{ "kernel-thread", OF_NODE },
 	{ "local-file", "put it on /cluster" },
 	{ "local-lock", "wait until it is unlocked, or lock a regular file on /cluster instead" },

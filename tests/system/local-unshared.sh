@@ -129,6 +129,7 @@ stop_driven
 
 step "a job wants copies of the new files beside its own, but not of other jobs' files"
 on node1 sh -c 'mount -t tmpfs home /home; install -d -o 1234 /home/ann /home/ann/own'
+sleep 0.1 # A directory of the 30 ms before the job counts as the job's own.
 start_driven tidy "${ann[@]}"
 does 'os.chdir("/home/ann/own"); save("made", "1")'
 on node1 "${ann[@]}" sh -c 'mkdir /home/ann/other; echo 2 >/home/ann/other/made'

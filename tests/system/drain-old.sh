@@ -37,7 +37,7 @@ eventually 60 "three replicas are in sync" copies_in_sync node1 3
 on node2 sh -c 'install -d -o 1234 /cluster/w; echo input >/tmp/input; chown 1234 /tmp/input'
 sleep 0.2 # A file that is as young as the job counts as its own, and would survive the reboot.
 send_away node1 reader 'until [ -e go ]; do sleep 1; done; cat /tmp/input 2>&1' '>>result'
-send_away node3 writer 'while echo more; do sleep 1; done' '| cat'
+send_away node3 writer 'while echo more; do sleep 1; done' '| cat >written'
 
 step "one node is too old to save /tmp, and another to list its jobs"
 drain_warns "the CFS on node2 is too old to save the jobs' files in /tmp" || fail "$said"
@@ -53,11 +53,14 @@ runs node3 writer || fail "the job has ended with the daemons"
 lab start node3
 eventually 60 "three replicas are in sync" copies_in_sync node1 3
 runs node3 writer || fail "the job has ended before the reboot"
+size=$(on node1 stat -c %s /cluster/w/written)
+eventually 60 "the writer's output arrives again" on node1 sh -c '[ "$(stat -c %s /cluster/w/written)" -gt $((10 + $0)) ]' "$size"
 
 step "node2 shuts down and boots: the unlisted job ends, and the other misses its file"
 on node2 sh -c ': >/run/cfs/shutting-down; pkill -STOP -x cfsd; pkill -x cfs-migrated'
 eventually 30 "cfs-migrated has stopped" on node2 sh -c '! pgrep -r R,S,D -x cfs-migrated >/dev/null'
 lab crash node2
+eventually 60 "node2 is down" on node1 grep -q 'node2.*DOWN' /cluster/proc/cluster/members
 on node2 sh -c 'rm /tmp/input /run/cfs/shutting-down; cat /proc/sys/kernel/random/uuid >/run/boot
 	mount --bind /run/boot /proc/sys/kernel/random/boot_id'
 lab start node2

@@ -66,6 +66,9 @@ enum liveness liveness_of(const struct lease_leader *l, uint32_t node, uint64_t 
 		return LIVENESS_LEAVING;
 	if (p->tree_until_ms ? now >= p->tree_until_ms : lease_over(l, node, now))
 		return LIVENESS_DEAD;
+	/* It was found dead, and the leader has become more patient since. */
+	if (!p->tree_until_ms && p->heard && !p->seen_ms)
+		return LIVENESS_DEAD;
 	if (p->tree_until_ms ? p->seen_ms && now < p->seen_ms + TIME_TREE_DOWN_MS : p->heard)
 		return LIVENESS_ALIVE;
 	return LIVENESS_UNKNOWN;

@@ -65,6 +65,19 @@ Test(liveness, a_new_replica_has_time_for_its_first_heartbeat)
 	cr_assert_neq(after(50), LIVENESS_ALIVE);
 }
 
+Test(liveness, a_dead_node_stays_dead_when_the_leader_would_wait_longer)
+{
+	set_replica(true);
+	step(LEASE_HEARTBEAT, false);
+	cr_assert_eq(after(TIME_LEASE_MS + TIME_MARGIN_MS), LIVENESS_DEAD);
+	patience_note(&leader.patience, 300, now);
+	cr_assert_eq(after(50), LIVENESS_DEAD, "after a late heartbeat of another node");
+	now += TIME_LEASE_MS;
+	cr_assert_eq(after(50), LIVENESS_DEAD, "after a standstill of the leader");
+	step(LEASE_HEARTBEAT, false);
+	cr_assert_eq(after(50), LIVENESS_ALIVE);
+}
+
 static bool would_node_2_take_over(void)
 {
 	const struct config_fs *fs = &c->fs[0];

@@ -18,6 +18,7 @@
 #include "cfsd/volume/loss.h"
 #include "common/log.h"
 #include "fs/inode/inode.h"
+#include "fs/snapshot/snapshot_view.h"
 
 enum {
 	DECIDE_RETRY_MS = 50,
@@ -64,12 +65,35 @@ static void check_block_at(struct volume *v, uint64_t ino, uint64_t off)
 		store_read_blocks(v->store, ino, off / BLOCK_SIZE, 1, bytes, &check);
 }
 
+/*
+ * The former primary may lack a truncation, and take_block() cuts its version at the present size.
+ * So a file must not grow before its last block is repaired, or the bytes behind its end come back.
+ */
+static void check_old_ends(struct volume *v)
+{
+	const struct batch *meta = &v->txn.meta;
+	struct batch_item it;
+
+	for (size_t at = 0; batch_next(meta->buf, meta->len, &at, &it) > 0;) {
+		const uint64_t ino = meta_key_inode(it.key, it.klen);
+		struct inode old, now;
+
+		if (*(const char *)it.key == META_INODE && it.val &&
+		    !inode_decode(ino, it.val, it.vlen, &now) && snapshot_has_blocks(&now) &&
+		    !inode_load_stored(store_view(v->store), ino, &old) &&
+		    snapshot_has_blocks(&old) && old.size < now.size)
+			check_block_at(v, ino, old.size);
+	}
+}
+
 /* Checks the blocks of which the transaction changes only a part. */
 static void check_edges(struct volume *v)
 {
 	const struct txn *txn = &v->txn;
 	struct extent e;
 
+	if (donor_of_unsynced(v))
+		check_old_ends(v);
 	for (size_t pos = 0; extent_next(txn->extents.buf, txn->extents.len, &pos, &e) > 0;) {
 		if (e.kind == EXTENT_REMOVE || e.kind == EXTENT_RESERVE)
 			continue;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "tests/sim/oracle/decisions.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 /* NULL: S lacks the inode, or the block's cells are not OLD. */
@@ -13,6 +14,23 @@ static uint16_t *cells_of(const struct state *s, uint64_t ino, uint64_t block, c
 	return cells && !memcmp(cells, old, PAGE_CELLS * sizeof(*old)) ? cells : NULL;
 }
 
+/* What follows the end of a file at a recovery reads as zeros when the file grows. */
+static void check_end(struct history *h, const struct state *now, uint64_t ino, uint64_t block,
+		      const void *bytes)
+{
+	const struct model_inode *left, *in = model_find(now->model, ino);
+	uint16_t cells[PAGE_CELLS];
+
+	while (now->parent && !now->recovered)
+		now = now->parent;
+	left = model_find(now->model, ino);
+	cells_parse(bytes, PAGE_CELLS, cells);
+	for (unsigned i = 0, at = (unsigned)block * PAGE_CELLS; left && i < PAGE_CELLS; i++, at++)
+		if (at >= left->size && cells[i] && cells[i] != in->cells[at])
+			sim_fail(h->sim, "cell %u of inode %" PRIu64 " is back after its truncation",
+				 at, ino);
+}
+
 void history_decide(struct history *h, const struct state *now, uint64_t ino, uint64_t block,
 		    const void *bytes, bool is_new)
 {
@@ -22,6 +40,7 @@ void history_decide(struct history *h, const struct state *now, uint64_t ino, ui
 
 	if (!in)
 		return;
+	check_end(h, now, ino, block, bytes);
 	memcpy(old, in->cells + block * PAGE_CELLS, sizeof(old));
 	for (const struct state *s = now; s && cells_of(s, ino, block, old); s = s->parent)
 		if (s->recovered && !(is_new && recovery))

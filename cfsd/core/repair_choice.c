@@ -19,7 +19,8 @@ bool repair_accepts(uint64_t stored, struct repair_offer offer, uint64_t *ret_su
 		*ret_sum = offer.claimed;
 		return true;
 	}
-	if (!offer.is_current || (checksum_is_real(stored) && !checksum_is_real(offer.claimed)))
+	if (!offer.is_current || offer.claimed == CHECKSUM_BAD ||
+	    (checksum_is_real(stored) && !checksum_is_real(offer.claimed)))
 		return false;
 	*ret_sum = offer.claimed;
 	return true;

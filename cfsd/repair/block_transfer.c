@@ -102,7 +102,7 @@ struct builder {
 	struct wire_blob known;
 	uint8_t *kinds, *sums, *data;
 	size_t nr, nr_read, nr_data;
-	bool tells_sums;
+	bool tells_sums, sends_bad_bytes;
 };
 
 static void add_block(struct builder *b, enum transfer_kind kind, uint64_t sum)
@@ -135,23 +135,27 @@ static void add_damaged_block(struct builder *b, uint64_t stored)
 			  b->tells_sums && checksum_is_real(stored) ? stored : CHECKSUM_BAD);
 }
 
+static void add_bytes(struct builder *b, uint64_t sum, const uint8_t *bytes)
+{
+	uint8_t *place = b->data + b->nr_data++ * BLOCK_SIZE;
+
+	if (place != bytes)
+		memcpy(place, bytes, BLOCK_SIZE);
+	add_block(b, TRANSFER_DATA, sum);
+}
+
 static void add_read_block(struct builder *b, const struct block_check *check, const uint8_t *bytes)
 {
 	uint64_t sum = check->is_unconfirmed ? CHECKSUM_UNCERTAIN : CHECKSUM_NONE;
-	uint8_t *place = b->data + b->nr_data * BLOCK_SIZE;
 
 	if (check->state == BLOCK_GOOD)
 		sum = check->sum;
-	if (check->sum == sum_at(b->known, b->nr)) {
+	if (check->sum == sum_at(b->known, b->nr))
 		add_block(b, TRANSFER_SAME, sum);
-	} else if (data_is_zero(bytes, BLOCK_SIZE)) {
+	else if (data_is_zero(bytes, BLOCK_SIZE))
 		add_block(b, TRANSFER_ZEROS, sum);
-	} else {
-		if (place != bytes)
-			memcpy(place, bytes, BLOCK_SIZE);
-		b->nr_data++;
-		add_block(b, TRANSFER_DATA, sum);
-	}
+	else
+		add_bytes(b, sum, bytes);
 }
 
 /* An error only leaves them unconfirmed, and must not keep a failing replica from being copied. */
@@ -183,7 +187,9 @@ static int add_read_blocks(struct builder *b, size_t nr)
 		return r;
 	confirm_sums(b, nr, checks, stored);
 	for (size_t i = 0; i < nr; i++) {
-		if (checks[i].state >= BLOCK_CUT)
+		if (stored[i] == CHECKSUM_BAD && b->sends_bad_bytes)
+			add_bytes(b, CHECKSUM_BAD, bytes + i * BLOCK_SIZE);
+		else if (checks[i].state >= BLOCK_CUT)
 			add_damaged_block(b, stored[i]);
 		else
 			add_read_block(b, &checks[i], bytes + i * BLOCK_SIZE);
@@ -205,7 +211,8 @@ int transfer_build(struct store *s, size_t nr, struct wire_blob known, struct wi
 			     .ino = t->ino,
 			     .first = t->first,
 			     .known = known,
-			     .tells_sums = t->has_damaged_sums };
+			     .tells_sums = t->has_damaged_sums,
+			     .sends_bad_bytes = t->has_bad_bytes };
 	int r;
 
 	b.kinds = wire_reserve(out, 9 * nr + MIN(nr, TRANSFER_READ_MAX) * BLOCK_SIZE);

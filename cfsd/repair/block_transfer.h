@@ -13,6 +13,7 @@
 
 enum {
 	TRANSFER_DAMAGED_SUMS_LEVEL = 9,
+	TRANSFER_BAD_BYTES_LEVEL = 11,
 	TRANSFER_BLOCKS_MAX = 4096, /* in one request */
 	TRANSFER_READ_MAX = 256, /* the answer ends before it would need to read more */
 };
@@ -32,6 +33,9 @@ struct transfer {
 	/* A damaged block travels with its checksum, by which a good copy can be recognized later.
 	 */
 	bool has_damaged_sums;
+	/* A block with CHECKSUM_BAD travels as data. It may be right, if its repair was cut short.
+	 */
+	bool has_bad_bytes;
 };
 
 /* What the receiver has of a file. */

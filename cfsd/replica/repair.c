@@ -556,7 +556,9 @@ void repair_serve_blocks(struct volume *v, struct rpc_conn *conn, struct rpc_req
 			 const void *msg)
 {
 	const struct msg_replica_blocks_req *m = msg;
-	struct transfer t = { .ino = m->ino, .first = m->first };
+	struct transfer t = { .ino = m->ino,
+			      .first = m->first,
+			      .has_bad_bytes = v->svc->config->level >= TRANSFER_BAD_BYTES_LEVEL };
 	bool is_whole = source_may_answer(v, conn);
 	struct wire_logpos pos = is_whole ? store_position(v->store) : (struct wire_logpos){ 0 };
 	struct wire_writer out = { 0 };

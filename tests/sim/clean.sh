@@ -49,6 +49,8 @@ timeout 1200 "$sim" --seed 672265864
 timeout 1200 "$sim" --seeds "1-$((10 + ${CFS_SIM_SEEDS:-2000} / 20))" --scenario bit-rot-blackout/contents
 # Only a backup with a damaged block keeps a truncation, and the file grows before the repair.
 timeout 1200 "$sim" --seed 901427050
+# A backup has repaired a block and lost the new checksum, and then the other replicas rot.
+timeout 1200 "$sim" --seed 962326595
 # A second blackout takes back the decision on a block that the first has torn.
 timeout 1200 "$sim" --seed 879829813
 # A power loss takes a write's record and leaves its bytes, and a mount still has the older bytes as a patch.

@@ -47,6 +47,13 @@ Test(repair_choice, unchecked_bytes_get_no_checksum)
 	cr_assert_eq(choose(CHECKSUM_BAD, B, CHECKSUM_UNCERTAIN, true), CHECKSUM_UNCERTAIN);
 }
 
+Test(repair_choice, bad_bytes_count_only_if_they_match_our_checksum)
+{
+	cr_assert_eq(choose(A, A, CHECKSUM_BAD, true), A);
+	cr_assert_eq(choose(A, B, CHECKSUM_BAD, true), REFUSED);
+	cr_assert_eq(choose(CHECKSUM_BAD, B, CHECKSUM_BAD, true), REFUSED);
+}
+
 Test(repair_choice, each_silent_replica_is_waited_for_once)
 {
 	const uint64_t now = 60000, long_ago = now - REPAIR_ABSENT_MS;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * The blocks of one replica that have failed their checksums and wait for a repair
- * (cfsd/replica/repair.h). A chunk is stored once a repair of it has failed, so that a restart
- * does not make the replica look healthy. Store's thread only.
+ * (cfsd/replica/repair.h). A chunk is stored once a record has changed its damage or a repair has
+ * failed, so that a restart does not make the replica look healthy. Store's thread only.
  */
 #ifndef CFS_CFSD_DAMAGE_H
 #define CFS_CFSD_DAMAGE_H

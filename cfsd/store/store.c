@@ -808,6 +808,8 @@ static int apply_checked(struct store *s, const struct record *rec, bool notes_l
 		r = apply_extents(s, rec->extents, rec->extents_len, true);
 	if (!r)
 		r = fault_hit(FAULT_store_after_appends);
+	for (struct damaged_chunk *c = s->damage.chunks; !r && meets_damage && c; c = c->hh.next)
+		r = MIN(damage_save(&s->damage, c), 0);
 	/* Without its record, that damage would pass for a lost write after a power loss. */
 	if (!r)
 		r = s->meta->ops->apply(s->meta, s->scratch.buf, s->scratch.len, meets_damage);

@@ -154,6 +154,7 @@ Test(checksums, a_partial_write_does_not_hide_damage_and_a_whole_one_ends_it)
 	write_at(INO, 8192, 100);
 	cr_assert_eq(damage_nr_blocks(store_damage(s)), 1);
 	restart();
+	cr_assert_eq(damage_nr_blocks(store_damage(s)), 1, "the restart has hidden the damage");
 	cr_assert_eq(read_at(INO, 8192, 4096), -EIO);
 	write_at(INO, 8192, 4096);
 	cr_assert_eq(read_at(INO, 0, SIZE), 0);

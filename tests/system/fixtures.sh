@@ -38,14 +38,19 @@ restore_disk_and_bucket()
 	done
 }
 
+features_that_processor_lacks()
+{
+	grep -oP '^\t\{ "\K\w+' "$CFS_SRCDIR/migrate/process/cpu_describe.c" |
+		grep -vxFf <(grep -m 1 '^flags' /proc/cpuinfo | tr ' ' '\n') | paste -sd ,
+}
+
 start_from_fixture()
 {
 	local node pid pids=()
-	# Virtual machines often lack protection keys, and the saved program has none.
-	export CFS_CPU_IGNORE=pku,ospke
-	# The fixtures come from processors of Intel and of AMD. Without these, the other kind would
-	# refuse the restart before it resets the files.
-	CFS_CPU_IGNORE+=,rtm,avx512f,avx512dq,avx512cd,avx512bw,avx512vl,sse4a,clzero
+	# The fixtures come from other processors. This one would refuse their restart before it
+	# resets the files.
+	CFS_CPU_IGNORE=$(features_that_processor_lacks)
+	export CFS_CPU_IGNORE
 	lab up 3 --no-start
 	! has_manifest storage || restore_disk_and_bucket
 	for node in "${nodes[@]}"; do

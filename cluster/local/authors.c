@@ -23,8 +23,9 @@ struct mark {
 
 void authorship_encode(const struct authorship *a, uint8_t ret_bytes[AUTHORSHIP_LEN])
 {
-	const uint64_t fields[] = { a->author,	      a->old_mtime, a->old_size, a->mtime,
-				    a->earlier_mtime, a->began,	    a->rewritten };
+	const uint64_t fields[] = { a->author,	  a->old_mtime,	    a->old_size,
+				    a->mtime,	  a->earlier_mtime, a->began,
+				    a->rewritten, a->renamer,	    a->renamed };
 
 	for (size_t i = 0; i < ARRAY_LEN(fields); i++)
 		put_le64(ret_bytes + 8 * i, fields[i]);
@@ -35,7 +36,8 @@ struct authorship authorship_decode(const uint8_t bytes[AUTHORSHIP_LEN])
 	return (struct authorship){ get_le64(bytes),	  get_le64(bytes + 8),
 				    get_le64(bytes + 16), get_le64(bytes + 24),
 				    get_le64(bytes + 32), get_le64(bytes + 40),
-				    get_le64(bytes + 48) };
+				    get_le64(bytes + 48), get_le64(bytes + 56),
+				    get_le64(bytes + 64) };
 }
 
 static const char *name_of(pid_t pid, char ret_name[NAME_LEN])

@@ -21,6 +21,11 @@
  * Stores into the file's present mappings are then that author's. The mount answers ENODATA.
  */
 #define AUTHORS_XATTR_PREFIX "system.cfs.authors."
+/*
+ * Root reads this one of any directory in a filesystem, with an st_ino in hex behind it. The value
+ * is that inode's path from the top of the filesystem. ENOENT: it has no name.
+ */
+#define AUTHORS_PATH_XATTR_PREFIX "system.cfs.author-path."
 
 enum { AUTHORS_LEVEL = 11 };
 enum { AUTHOR_NONE, AUTHOR_UNKNOWN, AUTHOR_FIRST };
@@ -33,10 +38,13 @@ struct authorship {
 	uint64_t earlier_mtime; /* after the run before; 0: there was none */
 	uint64_t began; /* the ctime of its first change */
 	uint64_t rewritten; /* the ctime of its latest change that was no append; 0: none */
+	/* Whatever the run is: the last author who has renamed or unlinked it, and the ctime of
+	 * that. */
+	uint64_t renamer, renamed;
 };
 
 /* The fields as le64, in inodes and in the attribute. */
-enum { AUTHORSHIP_LEN = 56 };
+enum { AUTHORSHIP_LEN = 72 };
 void authorship_encode(const struct authorship *a, uint8_t ret_bytes[AUTHORSHIP_LEN]);
 struct authorship authorship_decode(const uint8_t bytes[AUTHORSHIP_LEN]);
 

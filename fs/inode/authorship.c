@@ -27,25 +27,47 @@ static uint8_t *add_field(struct inode_more *more)
 	return p + HEAD_LEN;
 }
 
-void authorship_note(struct inode *in, struct authored_change change)
+/* NULL: this change leaves no trace. */
+static uint8_t *field_for(struct inode *in, uint64_t author)
 {
-	const uint64_t author = change.tag->log ? AUTHOR_NONE : change.tag->mark;
 	const uint8_t *stored = author ? authorship_of(in) : NULL;
-	struct authorship a;
-	uint8_t *field;
 
 	/* Only a later version could have filled the room, with fields of its own. */
 	if (!author || !S_ISREG(in->mode) || (!stored && in->more.len))
+		return NULL;
+	return stored ? in->more.bytes + (stored - in->more.bytes) : add_field(&in->more);
+}
+
+void authorship_note(struct inode *in, struct authored_change change)
+{
+	uint8_t *field = field_for(in, change.author);
+	struct authorship a;
+
+	if (!field)
 		return;
-	field = stored ? in->more.bytes + (stored - in->more.bytes) : add_field(&in->more);
 	a = authorship_decode(field);
-	if (a.author != author || a.mtime != change.old_mtime)
-		a = (struct authorship){ author, change.old_mtime, change.old_size,
-					 .earlier_mtime = a.mtime, .began = in->ctime };
+	if (a.author != change.author || a.mtime != change.old_mtime)
+		a = (struct authorship){ change.author,	      change.old_mtime,
+					 change.old_size,     .earlier_mtime = a.mtime,
+					 .began = in->ctime,  .renamer = a.renamer,
+					 .renamed = a.renamed };
 	a.mtime = in->mtime;
 	if (a.old_size > in->size)
 		a.old_size = in->size;
 	if (change.off < change.old_size)
 		a.rewritten = in->ctime;
+	authorship_encode(&a, field);
+}
+
+void authorship_note_rename(struct inode *in, uint64_t author)
+{
+	uint8_t *field = field_for(in, author);
+	struct authorship a;
+
+	if (!field)
+		return;
+	a = authorship_decode(field);
+	a.renamer = author;
+	a.renamed = in->ctime;
 	authorship_encode(&a, field);
 }

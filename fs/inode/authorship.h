@@ -7,13 +7,15 @@
 #include "fs/inode/inode.h"
 
 struct authored_change {
-	const struct wire_undo_tag *tag; /* of the request */
+	uint64_t author;
 	uint64_t old_mtime, old_size;
 	uint64_t off; /* Nothing before it has changed. */
 };
 
 /* IN has its new times, and is saved next. A change without an author leaves no trace. */
 void authorship_note(struct inode *in, struct authored_change change);
+/* The same for a file that loses a name. */
+void authorship_note_rename(struct inode *in, uint64_t author);
 /* AUTHORSHIP_LEN bytes of IN, or NULL. */
 const uint8_t *authorship_of(const struct inode *in);
 

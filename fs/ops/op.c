@@ -62,6 +62,9 @@ size_t op_conflicts(struct op_env *env, enum msg_type type, const void *req, str
 
 int op_run(struct op_env *env, enum msg_type type, const void *req, void *rep, struct txn *txn)
 {
+	const struct wire_undo_tag *tag = txn ? op_needs(type, req).undo : NULL;
+
+	env->author = tag && !tag->log ? tag->mark : 0;
 	switch ((int)type) {
 #define CALL_READS(name) op_##name(env, req, rep)
 #define CALL_CHANGES(name) op_##name(env, req, rep, txn)

@@ -27,6 +27,7 @@ struct op_env {
 	void *is_open_ctx;
 	bool keeps_removed; /* op_keeps_removed() */
 	struct undo_header *undo; /* op_execute() sets it while an undo log records the change. */
+	uint64_t author;	  /* of the change (cluster/local/authors.h); op_run() sets it. */
 	struct room room;
 	struct quota_id refused; /* by -EDQUOT */
 	const struct caps *caps; /* NULL: the cluster has no limits of its own. */

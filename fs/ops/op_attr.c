@@ -83,7 +83,7 @@ int op_setattr(struct op_env *env, const struct msg_setattr_req *req, struct msg
 	struct inode in;
 	int r = inode_load(env->view, req->ino, &in);
 	bool member = !r && caller_in_group(&req->cred, &in);
-	const struct authored_change change = { &req->undo, r ? 0 : in.mtime, r ? 0 : in.size, req->valid & SETATTR_SIZE ? req->size : UINT64_MAX };
+	const struct authored_change change = { env->author, r ? 0 : in.mtime, r ? 0 : in.size, req->valid & SETATTR_SIZE ? req->size : UINT64_MAX };
 
 	if (!r)
 		r = check_rights(req, &in);

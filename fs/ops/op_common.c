@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Steps that several operations have in common. */
+#include "fs/inode/authorship.h"
 #include "fs/inode/caller.h"
 #include "fs/ops/content.h"
 #include "fs/ops/op_impl.h"
@@ -139,6 +140,8 @@ int op_drop_link(struct op_env *env, struct inode *in, struct txn *txn)
 {
 	inode_touch(in, env->now_ns);
 	in->nlink = inode_is_dir(in) ? 0 : in->nlink - 1;
+	if (in->nlink)
+		authorship_note_rename(in, env->author);
 	if (!in->nlink && !(env->is_open && env->is_open(env->is_open_ctx, in->ino)) && !env->undo && !op_keeps_removed(env, in))
 		return op_free_inode(env, in, txn);
 	if (!in->nlink)

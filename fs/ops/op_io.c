@@ -194,7 +194,7 @@ int op_write(struct op_env *env, const struct msg_write_req *req, struct msg_wri
 			env->room.debt.is_paid &= !snapshot_newest(env->snapshots);
 		}
 		save_written(env, &in, &req->cred, req->flags & WRITE_KILL_PRIV,
-			     (struct authored_change){ &req->undo, before.mtime, before.size, off }, txn);
+			     (struct authored_change){ env->author, before.mtime, before.size, off }, txn);
 	}
 	rep->written = req->flags & WRITE_PAGES ? req->data.len : (uint32_t)len;
 	inode_to_attr(&in, &rep->attr);
@@ -288,7 +288,7 @@ int op_fallocate(struct op_env *env, const struct msg_fallocate_req *req, struct
 	if (req->off > INODE_SIZE_MAX || req->len > INODE_SIZE_MAX || req->off + req->len > op_size_max(env, req->off + req->len))
 		return -EFBIG;
 	env->room.taken = 0;
-	change = (struct authored_change){ &req->undo, in.mtime, in.size, req->off };
+	change = (struct authored_change){ env->author, in.mtime, in.size, req->off };
 	if (req->mode & FALLOC_FL_PUNCH_HOLE)
 		r = content_punch(env, &in, req->off, req->len, txn);
 	else
@@ -457,7 +457,7 @@ static int copy(struct op_env *env, const struct snapshot_view *snapshot, const 
 	int r = load(env, snapshot, req, &c);
 
 	if (!r && c.len) {
-		const struct authored_change change = { &req->undo, c.to.mtime, c.to.size, req->off };
+		const struct authored_change change = { env->author, c.to.mtime, c.to.size, req->off };
 
 		r = cut_piece(env, &c);
 		if (!r)

@@ -2,6 +2,7 @@
 /* rename: rename(2) and renameat2(2) with RENAME_NOREPLACE, RENAME_EXCHANGE or RENAME_WHITEOUT. */
 #include <stdio.h>
 
+#include "fs/inode/authorship.h"
 #include "fs/inode/caller.h"
 #include "fs/ops/op_impl.h"
 #include "fs/ops/tree.h"
@@ -140,6 +141,7 @@ static int move(struct op_env *env, struct inode *in, struct inode *from, struct
 	in->parent = to->ino;
 	dentry_save(txn, to->ino, name, in->ino, in->mode);
 	inode_touch(in, env->now_ns);
+	authorship_note_rename(in, env->author);
 	inode_save(txn, in);
 	return r;
 }

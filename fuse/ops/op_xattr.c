@@ -103,6 +103,27 @@ static void getxattr_done(struct request *rq, int status, const void *rep_)
 		reply_xattr(rq, rep->value.p, rep->value.len, rq->size);
 }
 
+static void locate_done(struct request *rq, int status, const void *rep_)
+{
+	const struct msg_locate_rep *rep = rep_;
+
+	if (status < 0)
+		reply_err(rq, status == -ESTALE ? -ENOENT : status);
+	else
+		reply_xattr(rq, rep->path, strlen(rep->path), rq->size);
+}
+
+static void get_path_of(struct request *rq, uint64_t st_ino)
+{
+	const struct mount *m = rq->t->m;
+
+	rq->msg.locate.ino = (m->conf.inode32 && !m->alone ? inode32_widen(st_ino) : st_ino) & JUNCTION_INO_MAX;
+	if (request_cred(rq).uid || fstree_st_ino(rq->t, rq->msg.locate.ino) != st_ino)
+		reply_err(rq, -ENOENT);
+	else
+		request_call(rq, MSG_locate, locate_done);
+}
+
 /* Root's `ls -l` must get past the top directory of a filesystem without a server (op_attr.c). It gets EIO for the label and ACL. */
 static uint64_t listing_patience_ms(const struct request *rq)
 {
@@ -124,13 +145,17 @@ void fuse_op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t s
 	rq = request_named(req, ino, name);
 	if (!rq)
 		return;
+	rq->size = size;
+	if (!strncmp(name, AUTHORS_PATH_XATTR_PREFIX, strlen(AUTHORS_PATH_XATTR_PREFIX))) {
+		get_path_of(rq, strtoull(name + strlen(AUTHORS_PATH_XATTR_PREFIX), NULL, 16));
+		return;
+	}
 	if (author_tag_command(rq, name) || (strcmp(name, AUTHORSHIP_XATTR) && is_known_absent(rq))) {
 		reply_err(rq, status_if_absent(rq->t->m, name));
 		return;
 	}
 	if (!strcmp(name, "security.selinux") || acl_is_name(name))
 		rq->soft_ms = listing_patience_ms(rq);
-	rq->size = size;
 	rq->msg.getxattr.ino = rq->ino;
 	rq->msg.getxattr.attr_name = rq->name;
 	request_call(rq, MSG_getxattr, getxattr_done);

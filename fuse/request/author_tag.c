@@ -48,7 +48,8 @@ void author_tag_change(struct request *rq)
 	const struct vnode *in = needs.pages ? vnode_find(rq->t->vnodes, rq->ino) : NULL;
 	uint32_t author = in ? in->mapped_by : AUTHOR_NONE;
 
-	if (!needs.pages && needs.bytes.ino && rq->freq && has_authors(rq->t->m))
+	if (!needs.pages && (needs.bytes.ino || needs.names[0].use == OP_NAME_GOES) && rq->freq &&
+	    has_authors(rq->t->m))
 		author = author_of(rq);
 	/* An earlier daemon has seen the open. */
 	if (in && !in->has_known_mappers && has_authors(rq->t->m))

@@ -37,12 +37,26 @@ static bool is_harmless(const char *text)
 	return false;
 }
 
+/* CRIU opens files by name, some time after CFS has checked those names. */
+static bool explain_missing_file(const char *text, char *ret_text, size_t size)
+{
+	static const char head[] = "Can't open file ";
+	const char *end = strstr(text, " on restore: No such file or directory");
+
+	if (!end || strncmp(text, head, strlen(head)))
+		return false;
+	text += strlen(head);
+	snprintf(ret_text, size, "/%.*s was renamed or removed: put it back if need be, and try again", (int)(end - text), text);
+	return true;
+}
+
 bool criu_log_reason(const char *path, char *ret_text, size_t size)
 {
 	TEXT_FILE_FOREACH(path, '\n', f) {
 		if (!strstr(f.line, "Error (") || is_harmless(criu_log_text(f.line)))
 			continue;
-		snprintf(ret_text, size, "%s", criu_log_text(f.line));
+		if (!explain_missing_file(criu_log_text(f.line), ret_text, size))
+			snprintf(ret_text, size, "%s", criu_log_text(f.line));
 		return true;
 	}
 	return false;

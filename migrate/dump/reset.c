@@ -11,9 +11,11 @@
 #include "cluster/local/authors.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/escape.h"
 #include "common/file.h"
 #include "common/nsec.h"
+#include "common/proc.h"
 #include "common/text_file.h"
 #include "migrate/dump/replace.h"
 
@@ -27,6 +29,16 @@ uint32_t reset_load_author(const char *dir)
 	return file_load(dir, RESET_AUTHOR_IMAGE, 64, &bytes, &len) || len < sizeof(uint32_t) ?
 		       AUTHOR_NONE :
 		       get_le32(bytes);
+}
+
+static bool load(int file, struct authorship *ret_a)
+{
+	uint8_t bytes[AUTHORSHIP_LEN] = { 0 };
+
+	if (fgetxattr(file, AUTHORSHIP_XATTR, bytes, sizeof(bytes)) < 0 && errno != ENODATA)
+		return false;
+	*ret_a = authorship_decode(bytes);
+	return true;
 }
 
 static enum reset_history judge(const struct authorship *a, const struct reset_point *then,
@@ -56,7 +68,6 @@ static enum reset_history judge(const struct authorship *a, const struct reset_p
 enum reset_history reset_examine(int file, const struct reset_point *then,
 				 struct reset_point *ret_base)
 {
-	uint8_t bytes[AUTHORSHIP_LEN] = { 0 };
 	enum reset_history history;
 	struct reset_point now;
 	struct authorship a;
@@ -70,9 +81,8 @@ enum reset_history reset_examine(int file, const struct reset_point *then,
 		return HISTORY_UNCHANGED;
 	if (then->author == AUTHOR_NONE)
 		return HISTORY_UNKNOWN;
-	if (fgetxattr(file, AUTHORSHIP_XATTR, bytes, sizeof(bytes)) < 0 && errno != ENODATA)
+	if (!load(file, &a))
 		return HISTORY_MIXED;
-	a = authorship_decode(bytes);
 	history = judge(&a, then, &now);
 	if (history == HISTORY_OTHERS_THEN_JOB)
 		*ret_base = (struct reset_point){ .size = a.old_size, .mtime = a.old_mtime };
@@ -81,13 +91,40 @@ enum reset_history reset_examine(int file, const struct reset_point *then,
 
 bool reset_job_has_written(int file, const struct reset_point *then)
 {
-	uint8_t bytes[AUTHORSHIP_LEN] = { 0 };
 	struct authorship a;
 
-	if (fgetxattr(file, AUTHORSHIP_XATTR, bytes, sizeof(bytes)) < 0)
-		return false;
-	a = authorship_decode(bytes);
-	return then->author != AUTHOR_NONE && a.author == then->author && a.mtime > then->mtime;
+	return then->author != AUTHOR_NONE && load(file, &a) && a.author == then->author &&
+	       a.mtime > then->mtime;
+}
+
+/* ---- who has renamed ---- */
+
+bool reset_job_has_renamed(int file, uint32_t author, uint64_t ctime)
+{
+	struct authorship a;
+
+	return load(file, &a) && a.renamer == author && a.renamed > ctime;
+}
+
+/* A new file can get the number of a removed one, but not its date of birth. */
+bool reset_is_renamed(int dir, const struct wire_pfile *saved, uint64_t *ret_ctime)
+{
+	_cleanup_dir_ DIR *d = S_ISREG(saved->mode) && saved->nlink == 1 && saved->btime ?
+				       file_open_dir(FD_PATH(dir)) :
+				       NULL;
+
+	DIR_FOREACH(d, e) {
+		struct statx st = { 0 };
+		const int r = e->d_ino == saved->ino ? statx(dir, e->d_name, AT_SYMLINK_NOFOLLOW,
+							     STATX_BTIME | STATX_CTIME, &st) :
+						       0;
+
+		/* ENOENT: it is being renamed again. */
+		*ret_ctime = r ? nsec_now() : nsec_of_stamp(st.stx_ctime);
+		if (r ? errno == ENOENT : nsec_of_stamp(st.stx_btime) == saved->btime)
+			return strcmp(e->d_name, basename(saved->path)) != 0;
+	}
+	return false;
 }
 
 /* ---- what to do ---- */

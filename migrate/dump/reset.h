@@ -10,6 +10,7 @@
 #include <limits.h>
 
 #include "migrate/process/rights.h"
+#include "wire/message.h"
 
 /* Among the images: the job's author, as le32. */
 #define RESET_AUTHOR_IMAGE "author.img"
@@ -80,6 +81,11 @@ enum reset_history reset_examine(int file, const struct reset_point *then,
 
 /* Has the job's author certainly changed FILE since THEN? */
 bool reset_job_has_written(int file, const struct reset_point *then);
+
+/* Has the job's AUTHOR renamed or unlinked FILE since that had this CTIME? */
+bool reset_job_has_renamed(int file, uint32_t author, uint64_t ctime);
+/* Is the local file SAVED in the directory DIR under another name? RET_CTIME gets its ctime. */
+bool reset_is_renamed(int dir, const struct wire_pfile *saved, uint64_t *ret_ctime);
 
 /* A directory for replaced files, which is made for the first one. They keep their paths in it. */
 struct reset_keeper {

@@ -78,6 +78,7 @@ struct load {
 	struct load_vm vm_files;
 	struct messages points; /* SAVED_POINTS */
 	struct load_files written;
+	struct wire_writer renamed; /* those of them that the job follows, for substitutes_rename() */
 	struct load_local local;
 	struct rights reader; /* who has asked for the restart */
 	struct present_groups groups;
@@ -122,6 +123,7 @@ static void load_free(struct load *l)
 	free(l->vm.buf);
 	free(l->backing.buf);
 	free(l->points.buf);
+	wire_writer_release(&l->renamed);
 	free(l->restore.buf);
 	free(l->cpu_history);
 	free(l->groups.v);
@@ -285,17 +287,43 @@ static int check_backing_files(struct load *l, int root)
 	return r;
 }
 
-/* With IS_TRIAL it only looks for a reason to stop. */
-static int reset_file(struct load *l, const struct msg_move_file_req *saved, int root, bool is_trial)
+/* SAVED gets the name under which the job goes on with its file. NAME is the room for that. */
+static int follow_file(struct load *l, struct msg_move_file_req *saved, unsigned hint, bool is_trial, char name[PATH_MAX])
+{
+	const int r = load_files_follow(&l->written, &(struct load_file){ saved->path, saved->nr, saved->move, hint }, name);
+
+	if (r <= 0)
+		return r;
+	if (!is_trial) {
+		file_report_put(&l->renamed, (struct file_report){ .path = saved->path });
+		file_report_put(&l->renamed, (struct file_report){ .path = name });
+	}
+	saved->path = name;
+	return l->renamed.err;
+}
+
+static unsigned hint_of(const struct load *l, const struct msg_move_file_req *saved)
 {
 	const unsigned hint = saved->nr < l->req->kept.len ? ((const uint8_t *)l->req->kept.p)[saved->nr] : RESET_BY_RULE;
-	_cleanup_close_ int fd = hint == RESET_LEAVE ? -ENOENT : open_copy(saved, root, false);
 	const bool is_in_dir = l->dir.nr && path_is_within(saved->path, l->dir.head.path);
-	struct load_file f = { saved->path, saved->nr, saved->move, hint | (is_in_dir && hint & RESET_BY_RULE ? RESET_WITH_DIRECTORY : 0), fd };
+
+	return hint | (is_in_dir && hint & RESET_BY_RULE ? RESET_WITH_DIRECTORY : 0);
+}
+
+/* With IS_TRIAL it only looks for a reason to stop. */
+static int reset_file(struct load *l, struct msg_move_file_req saved, int root, bool is_trial)
+{
+	const unsigned hint = hint_of(l, &saved);
+	char name[PATH_MAX];
+	int r = follow_file(l, &saved, hint, is_trial, name);
+	_cleanup_close_ int fd = r ?: hint == RESET_LEAVE ? -ENOENT : open_copy(&saved, root, false);
+	struct load_file f = { saved.path, saved.nr, saved.move, hint, fd };
 	struct load_step step;
 	struct stat st;
-	int r = fd < 0 && fd != -ENOENT ? fd : is_trial ? load_files_verify(&l->written, &f) : 0;
 
+	if (fd == -ENOENT && saved.path == name)
+		return LOAD_FILES_RENAMED;
+	r = fd < 0 && fd != -ENOENT ? fd : is_trial ? load_files_verify(&l->written, &f) : 0;
 	r = r ?: load_files_judge(&l->written, &f, &step);
 
 	/* The copy that is kept is for the caller to read. */
@@ -304,7 +332,7 @@ static int reset_file(struct load *l, const struct msg_move_file_req *saved, int
 	if (r || is_trial || hint == RESET_LEAVE)
 		return r;
 	if (fd < 0)
-		f.fd = fd = open_copy(saved, root, true);
+		f.fd = fd = open_copy(&saved, root, true);
 	if (fd >= 0 && step.what) {
 		l->nr_overwritten++;
 		format_line(l->overwritten, sizeof(l->overwritten), "%s", f.path);
@@ -319,9 +347,12 @@ static int reset_file(struct load *l, const struct msg_move_file_req *saved, int
 static void refuse_file(struct load *l, int error, const char *path)
 {
 	const char *remedy = l->req->caller ? "put the old contents back, or add --with-changes" :
-					      "move the file away, or add --force to replace it and keep a copy";
+					      "add --force to replace it and keep a copy";
 
-	if (error == LOAD_FILES_CHANGED && l->local.path)
+	if (error == LOAD_FILES_RENAMED)
+		refuse(l, error, "%.600s: this file was renamed after the checkpoint: rename it back, or add %s to go on in a new file", path,
+		       l->req->caller ? "--with-changes" : "--force");
+	else if (error == LOAD_FILES_CHANGED && l->local.path)
 		refuse(l, error, "%.600s: this file has changed since the checkpoint, and another program may have changed it: %s", path, remedy);
 	else if (error == LOAD_FILES_CHANGED)
 		refuse(l, error, "%.600s: another program has changed this file since the checkpoint, and the job cannot go on with that: %s", path, remedy);
@@ -352,7 +383,7 @@ static int reset_files(struct load *l, const struct messages *copies, int root, 
 	int r;
 
 	while ((r = next_file(l, &rd, &f)) > 0) {
-		r = !l->vm.buf ? reset_file(l, &f, root, is_trial) : is_trial ? 0 : add_vm_file(l, &f, root);
+		r = !l->vm.buf ? reset_file(l, f, root, is_trial) : is_trial ? 0 : add_vm_file(l, &f, root);
 		if (r) {
 			refuse_file(l, r, f.path);
 			return r;
@@ -372,7 +403,7 @@ static void prepare_keepers(struct load *l)
 	while (l->req->caller && len > 1 && l->req->dir[--len] != '/')
 		;
 	*w = (struct load_files){ &l->saved, l->images_path, { l->points.buf, (uint32_t)l->points.len }, reset_load_author(l->images_path),
-				  l->req->force && !l->req->caller, .own.user = &l->reader, .foreign.user = &l->reader };
+				  l->req->force && !l->req->caller, l->req->caller, .own.user = &l->reader, .foreign.user = &l->reader };
 	snprintf(w->foreign.dir, sizeof(w->foreign.dir), "%.*s.newer-XXXXXX", len, l->req->dir);
 	snprintf(w->own.dir, sizeof(w->own.dir), "%s/newer-XXXXXX", l->req->dir);
 	/* A checkpoint in a snapshot or on a read-only disk leaves only the user's temporary files. */
@@ -434,6 +465,8 @@ static int put_back_files(struct load *l)
 	if (!r && l->dir.nr)
 		r = put_back_dir(l);
 	r = r ?: reset_files(l, &copies, root, false);
+	if (!r && l->renamed.len)
+		r = substitutes_rename(l->images_path, wire_blob_of(&l->renamed));
 	if (l->written.author)
 		author_give(type, gettid(), AUTHOR_NONE);
 	warn_of_replaced(l);
@@ -907,7 +940,7 @@ static void on_load(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 	l->move = service_random();
 	l->images.fd = l->images.dir = -1;
 	l->saved = SAVED_NONE;
-	l->local = (struct load_local){ &l->written, &l->reader, svc->conf.node_id, .is_supervised = req->caller, .base.fd = -1, .root = -1 };
+	l->local = (struct load_local){ &l->written, &l->reader, svc->conf.node_id, .base.fd = -1, .root = -1 };
 	l->work.data = l;
 	snprintf(l->job, sizeof(l->job), LOAD_JOB_FORMAT, svc->conf.node_id, l->move);
 	snprintf(l->images_path, sizeof(l->images_path), "%s/load-%016" PRIx64, svc->images_dir, l->move);

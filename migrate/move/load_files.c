@@ -3,15 +3,21 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 
+#include "cluster/local/authors.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/proc.h"
+#include "common/text_file.h"
 #include "migrate/dump/filelocks.h"
 #include "migrate/dump/replace.h"
+#include "migrate/files/private.h"
 
 enum { NAME_LEN = 32, PIECE = 256 << 10 };
 
@@ -56,15 +62,83 @@ static int has_only_grown(const struct load_files *all, const struct load_file *
 	return len ? -errno : 1;
 }
 
+struct point {
+	struct reset_point then;
+	uint64_t use, ctime;
+};
+
+static struct point point_of(const struct load_files *all, const struct load_file *f)
+{
+	const uint8_t *p;
+
+	if (f->nr >= all->points.len / POINT_LEN)
+		return (struct point){ { all->author, f->ino }, POINT_READS };
+	p = (const uint8_t *)all->points.p + (size_t)f->nr * POINT_LEN;
+	return (struct point){ { all->author, f->ino, get_le64(p), get_le64(p + 8) },
+			       get_le64(p + 16),
+			       get_le64(p + 24) };
+}
+
+/* False: that inode of DIR's filesystem has no name. */
+static bool locate(const char *dir, uint64_t ino, char ret_path[PATH_MAX])
+{
+	char name[64];
+
+	snprintf(name, sizeof(name), AUTHORS_PATH_XATTR_PREFIX "%" PRIx64, ino);
+	memset(ret_path, 0, PATH_MAX);
+	return getxattr(dir, name, ret_path, PATH_MAX - 1) > 0;
+}
+
+/* False if F has no name. RET_PATH is empty if the mount does not show that name. */
+static bool find_name(const struct load_file *f, char ret_path[PATH_MAX])
+{
+	char dir[PATH_MAX], of_dir[PATH_MAX], of_file[PATH_MAX];
+	struct stat st;
+	size_t len, below;
+
+	snprintf(dir, sizeof(dir), "%s", f->path);
+	len = strlen(dirname(dir));
+	if (stat(dir, &st) || !locate(dir, f->ino, of_file) || !locate(dir, st.st_ino, of_dir))
+		return false;
+	below = strcmp(of_dir, ".") ? strlen(of_dir) + 1 : 0;
+	*ret_path = 0;
+	if (below < len) {
+		dir[len - below] = 0;
+		path_join_into(ret_path, dir, of_file);
+	}
+	return true;
+}
+
+/*
+ * A job that has renamed the file does so again, and needs the old name for that. If it has only
+ * written more, its user may have put that result aside, and cfs restart must not cut it back.
+ */
+int load_files_follow(const struct load_files *all, const struct load_file *f,
+		      char ret_path[PATH_MAX])
+{
+	const struct point point = point_of(all, f);
+	_cleanup_close_ int at = -1, file = -1;
+	struct stat st;
+
+	if (all->author == AUTHOR_NONE || all->is_forced || !(f->hint & RESET_BY_RULE) ||
+	    f->hint & (RESET_BY_SCRIPT | RESET_WITH_DIRECTORY) ||
+	    (!lstat(f->path, &st) && st.st_ino == f->ino) || !find_name(f, ret_path))
+		return 0;
+	at = open(ret_path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	file = private_reopen(at, O_RDONLY);
+	if (fstat(file, &st) || st.st_ino != f->ino)
+		return f->hint & RESET_ACCEPTS_CHANGES ? 0 : LOAD_FILES_RENAMED;
+	if (reset_job_has_renamed(file, all->author, point.ctime))
+		return 0;
+	return all->is_supervised || !reset_job_has_written(file, &point.then) ? 1 :
+										 LOAD_FILES_RENAMED;
+}
+
 int load_files_judge(struct load_files *all, const struct load_file *f, struct load_step *ret_step)
 {
-	const bool has_point = f->nr < all->points.len / POINT_LEN;
-	const uint8_t *point = has_point ?
-				       (const uint8_t *)all->points.p + (size_t)f->nr * POINT_LEN :
-				       (const uint8_t[POINT_LEN]){ 0 };
-	const struct reset_point then = { all->author, f->ino, get_le64(point),
-					  get_le64(point + 8) };
-	struct reset_case c = { .use = has_point ? (unsigned)get_le64(point + 16) : POINT_READS,
+	const struct point point = point_of(all, f);
+	const struct reset_point then = point.then;
+	struct reset_case c = { .use = (unsigned)point.use,
 				.hint = f->hint,
 				.is_forced = all->is_forced,
 				.saved_size = then.size };

@@ -13,9 +13,9 @@
 
 /* In a checkpoint: the contents of the saved file with this number. */
 #define SAVED_FILE_FORMAT "files.%u"
-/* In a checkpoint: the size, the mtime and the POINT_* flags of each saved file, as le64. */
+/* In a checkpoint: the size, mtime, POINT_* flags and ctime of each saved file, as le64. */
 #define SAVED_POINTS "points"
-enum { POINT_LEN = 24 };
+enum { POINT_LEN = 32 };
 
 struct load_file {
 	const char *path;
@@ -30,7 +30,7 @@ struct load_files {
 	const char *images_path;
 	struct wire_blob points; /* empty if an older version has saved the files */
 	uint32_t author;
-	bool is_forced;
+	bool is_forced, is_supervised;
 	struct reset_keeper own,
 		foreign; /* for changes that are known to be the job's, and others */
 };
@@ -44,6 +44,15 @@ struct load_step {
 /* The error for a file on which the process cannot go on, because other programs have changed it.
  */
 enum { LOAD_FILES_CHANGED = -EILSEQ };
+/* The same for one that they have renamed. */
+enum { LOAD_FILES_RENAMED = -ENOTUNIQ };
+
+/*
+ * Has another program renamed F? 0: no, or the job gets a new file. 1: the job follows it to
+ * RET_PATH. LOAD_FILES_RENAMED. It does not use f->fd.
+ */
+int load_files_follow(const struct load_files *all, const struct load_file *f,
+		      char ret_path[PATH_MAX]);
 
 /* These return 0 or -errno. */
 int load_files_verify(const struct load_files *all, const struct load_file *f); /* its copy */

@@ -107,6 +107,24 @@ int load_local_open(struct load_local *all)
 
 /* ---- judging ---- */
 
+/* A supervisor has judged the local files itself. */
+static bool is_forced(const struct load_local *all)
+{
+	return all->cluster->is_forced || all->cluster->is_supervised;
+}
+
+/* Has it got another name since the time SINCE_NS? */
+static bool is_renamed(const struct load_local *all, const struct local_file *f, uint64_t since_ns)
+{
+	char above[PATH_MAX];
+	_cleanup_close_ int dir = private_parent(f->saved->f.path, above) ? find(all, above, 0) :
+									    -1;
+	uint64_t ctime;
+
+	return all->was_saved_here && reset_is_renamed(dir, &f->saved->f, &ctime) &&
+	       ctime > since_ns;
+}
+
 /* CRIU opens it as root. */
 static bool may_use(const struct load_local *all, const struct wire_pfile *now, unsigned use)
 {
@@ -161,7 +179,7 @@ static int judge_contents(struct load_local *all, struct local_file *f, int at,
 		.has_grown = has_saved_start(f->first, file, now),
 		.size = now->size,
 		.saved_size = saved->size,
-		.is_forced = all->cluster->is_forced || all->is_supervised,
+		.is_forced = is_forced(all),
 	};
 
 	if (file < 0 || (c.has_grown && c.size == c.saved_size))
@@ -193,6 +211,14 @@ static int judge(struct load_local *all, struct local_file *f, uint64_t end_ns)
 	int r = at < 0 ? at : private_stat(at, "", saved->path, &now);
 
 	f->is_missing = r == -ENOENT;
+	if (f->use & USE_WRITES && !is_forced(all) && (r || now.f.ino != saved->ino) &&
+	    is_renamed(all, f, 0))
+		return LOAD_FILES_RENAMED;
+	/* An uninterrupted job would not find a closed file that others have renamed. */
+	if (f->is_missing && !is_needed && end_ns != UINT64_MAX && is_renamed(all, f, end_ns)) {
+		f->is_missing = false;
+		return 0;
+	}
 	if (f->is_missing || (r == -ELOOP && !is_needed))
 		return 0;
 	if (r)

@@ -17,7 +17,6 @@ struct load_local {
 	const struct rights *user; /* who has asked for the restart */
 	uint32_t node; /* this one */
 	uint64_t saved_ns;
-	bool is_supervised;
 
 	/* From load_local_open() on. */
 	struct private_base base; /* with this node as its origin */
@@ -38,7 +37,7 @@ enum { LOAD_LOCAL_TAKEN = -ETXTBSY };
 
 /* These return 0 or -errno. */
 int load_local_open(struct load_local *all);
-/* Decides what to do with each file, and changes none. LOAD_FILES_CHANGED, LOAD_LOCAL_TAKEN. */
+/* Decides what to do with each file, and changes none. LOAD_FILES_*, LOAD_LOCAL_TAKEN. */
 int load_local_judge(struct load_local *all);
 /* Does that, and makes the images and the USES of move_restore fit the result. */
 int load_local_put_back(struct load_local *all, const struct wire_blob *uses);

@@ -28,6 +28,7 @@
 #include "migrate/process/cgroup.h"
 #include "migrate/process/rights.h"
 #include "common/process/long_work.h"
+#include "migrate/dump/dumped_names.h"
 #include "migrate/dump/saved_dir.h"
 #include "migrate/dump/temp_snapshots.h"
 #include "migrate/move/file_copy.h"
@@ -41,7 +42,7 @@
 
 /* A file that the tree has open for writing. */
 struct copy {
-	uint64_t ino, size, mtime, flags; /* see SAVED_POINTS */
+	uint64_t ino, size, mtime, flags, ctime; /* see SAVED_POINTS */
 	char *path;
 	char name[16]; /* in the directory */
 	int fd; /* of a large one, until it is copied or has a snapshot */
@@ -306,6 +307,7 @@ static int begin_copy(struct source_save *sv, const struct held *h, int fd)
 		return r ?: -errno;
 	c->size = (uint64_t)st.st_size;
 	c->mtime = nsec_of(st.st_mtim);
+	c->ctime = nsec_of(st.st_ctim);
 	if (!sv->has_snapshots || st.st_size <= AT_ONCE_MAX)
 		return saved_put(&sv->saved, c->name, fd);
 	c->fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
@@ -436,6 +438,17 @@ static void keep_dir(struct source_save *sv)
 		copy_dir(sv, TAKE_FD(top));
 }
 
+static void check_names(struct source *s)
+{
+	char path[PATH_MAX];
+	const int r = dumped_names_check(s->images_path, &s->tree, &s->save->cfs, path);
+
+	if (r == -EBUSY)
+		refuse_for(s->save, r, path, "another program has renamed it during the checkpoint: try again");
+	else if (r)
+		refuse(s->save, r, s->save->path);
+}
+
 static void copy_files(uv_work_t *w)
 {
 	struct source *s = w->data;
@@ -454,6 +467,8 @@ static void copy_files(uv_work_t *w)
 		keep_dir(sv);
 	if (s->is_vm)
 		held_fds(s->p.root, note_backing_file, sv);
+	if (!s->is_vm && !sv->error)
+		check_names(s);
 	/* What puts the process back removes the directory of the images. */
 	snprintf(sv->images, sizeof(sv->images), "%s.saved", s->images_path);
 	if (!sv->error && rename(s->images_path, sv->images))
@@ -537,7 +552,7 @@ static int list_copies(struct source_save *sv)
 
 	for (const struct copy *c = sv->files; !r && c < sv->files + sv->nr; c++)
 		r = saved_list_file(&sv->saved, c->name) ?: wire_put_u64(&points, &c->size) ?: wire_put_u64(&points, &c->mtime) ?:
-		    wire_put_u64(&points, &c->flags);
+		    wire_put_u64(&points, &c->flags) ?: wire_put_u64(&points, &c->ctime);
 	return r || !points.len ? r : saved_add(&sv->saved, SAVED_POINTS, points.buf, points.len);
 }
 

@@ -31,6 +31,12 @@ static int rename_in_image(void *list, ProtobufCMessage *msg)
 	return 0;
 }
 
+int substitutes_rename(const char *images_path, struct wire_blob list)
+{
+	return image_edit(images_path, "files.img", &file_entry__descriptor, rename_in_image,
+			  &list);
+}
+
 static void redirect_uses(const struct wire_blob *uses, uint64_t what, uint64_t ino)
 {
 	struct file_use use;
@@ -89,7 +95,5 @@ int substitutes_apply(int checkpoint, const struct rights *user, const char *ima
 	while (!r && file_report_get(&rd, &old) && file_report_get(&rd, &new))
 		r = substitute(user, old.path, new.path,
 			       &(struct wire_blob){ held, (uint32_t)held_len }, uses);
-	return r     ?:
-		       image_edit(images_path, "files.img", &file_entry__descriptor,
-				  rename_in_image, &list);
+	return r ?: substitutes_rename(images_path, list);
 }

@@ -14,5 +14,8 @@
  */
 int substitutes_apply(int checkpoint, const struct rights *user, const char *images_path,
 		      const struct wire_blob *uses);
+/* Only changes the names in the images. LIST has a report of each old name, and then of its new
+ * one. */
+int substitutes_rename(const char *images_path, struct wire_blob list);
 
 #endif

@@ -17,7 +17,13 @@
 #include "migrate/resume/later_undo.h"
 
 /* Results that are no failure of a call. */
-enum { CHANGED = -EILSEQ, TAKEN = -ETXTBSY, NO_COPY = -ENODATA, STOPPED = -ECANCELED };
+enum {
+	CHANGED = -EILSEQ,
+	TAKEN = -ETXTBSY,
+	NO_COPY = -ENODATA,
+	STOPPED = -ECANCELED,
+	RENAMED = -ENOTUNIQ
+};
 
 struct restoring {
 	struct file_watch *watch;
@@ -69,7 +75,7 @@ static const struct job_file *made_earlier(const struct restoring *s, const stru
 {
 	const struct job_file *f = file_table_find(&s->journal, now->path);
 
-	return f && is_same_inode(&f->saved, now) ? f : NULL;
+	return f && !(f->flags & REPORT_RENAMED) && is_same_inode(&f->saved, now) ? f : NULL;
 }
 
 /* ---- putting back ---- */
@@ -223,17 +229,6 @@ static int restore_written(struct restoring *s, const struct job_file *f,
 	return r;
 }
 
-static bool may_be_removed_by_script(const struct restoring *s, const char *path)
-{
-	struct private_version v;
-	char dir[PATH_MAX];
-
-	for (snprintf(dir, sizeof(dir), "%s", path); job_file_go_up(dir);)
-		if (!job_file_stat(dir, &v))
-			return job_file_is_from_script(&v.f, s->conf->script_began_ns);
-	return false;
-}
-
 static int check_closed(struct restoring *s, const struct job_file *f, const struct wire_pfile *now,
 			enum difference d)
 {
@@ -255,7 +250,7 @@ static int check_closed(struct restoring *s, const struct job_file *f, const str
 		return 0;
 	if (!s->conf->ended_cleanly && f->flags & FILE_OWN && !now->mode &&
 	    S_ISREG(f->saved.mode) && !(f->flags & FILE_HAS_COPY) &&
-	    !may_be_removed_by_script(s, f->path))
+	    !job_file_may_be_removed_by_script(f->path, s->conf->script_began_ns))
 		return forbid(s, f, REPORT_READ | REPORT_HELD);
 	if (f->flags & FILE_OWN && d == GROWN)
 		return f->flags & REPORT_READ ? forbid(s, f, REPORT_READ | REPORT_HELD) : 0;
@@ -383,6 +378,22 @@ static enum reset_action judge_local(const struct restoring *s, const struct job
 		.saved_size = f->saved.size });
 }
 
+static bool is_renamed_by_others(const struct restoring *s, const struct job_file *f)
+{
+	struct wire_pfile found = { 0 };
+	_cleanup_close_ int dir = -1;
+	char above[PATH_MAX];
+
+	FILE_TABLE_FOREACH(&s->journal, row)
+		if (row->flags & REPORT_RENAMED && is_same_inode(&row->saved, &f->saved))
+			return false;
+	snprintf(above, sizeof(above), "%s", f->path);
+	if (job_file_go_up(above))
+		dir = open(above, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	return reset_is_renamed(dir, &f->saved, &found.ctime) &&
+	       !job_file_is_from_script(&found, s->conf->script_began_ns);
+}
+
 static int restore_local(struct restoring *s, const struct job_file *f,
 			 const struct wire_pfile *now)
 {
@@ -393,6 +404,9 @@ static int restore_local(struct restoring *s, const struct job_file *f,
 	/* Another user can take any name in /tmp. */
 	if (now->mode && now->uid && now->uid != f->saved.uid && now->uid != geteuid())
 		return TAKEN;
+	if (f->flags & REPORT_HELD_WRITABLE && !s->conf->accepts_changes && !made_earlier(s, now) &&
+	    !is_same_inode(&f->saved, now) && is_renamed_by_others(s, f))
+		return RENAMED;
 	if (is_in_place(f, now)) {
 		if (S_ISDIR(now->mode))
 			r = made_earlier(s, now) && chmod(f->path, (now->mode & 07777) | S_IRWXU) ?
@@ -536,8 +550,12 @@ static void explain(const struct restoring *s, int result)
 		print_error("cfs run: cannot put back %s: %s\n", s->path,
 			    result == TAKEN ? "another program or user has that name on this node: "
 					      "continue on another node" :
-			    result == NO_COPY  ? "it has changed or is missing, and the checkpoint "
-						 "has no copy: restore it yourself" :
+			    result == NO_COPY ?
+					      "it has changed or is missing, and the checkpoint "
+					      "has no copy: restore it yourself" :
+			    result == RENAMED ?
+					      "it was renamed after the checkpoint: rename it "
+					      "back, or add --with-changes to go on in a new file" :
 			    result == -EBADMSG ? "the checkpoint is damaged" :
 						 strerror(-result));
 }

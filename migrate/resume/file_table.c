@@ -158,6 +158,17 @@ bool job_file_is_local(const char *path)
 	return was_local;
 }
 
+bool job_file_may_be_removed_by_script(const char *path, uint64_t began_ns)
+{
+	struct private_version v;
+	char dir[PATH_MAX];
+
+	for (snprintf(dir, sizeof(dir), "%s", path); job_file_go_up(dir);)
+		if (!job_file_stat(dir, &v))
+			return job_file_is_from_script(&v.f, began_ns);
+	return false;
+}
+
 bool job_file_go_up(char *path)
 {
 	char *slash = strrchr(path, '/');

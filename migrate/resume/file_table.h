@@ -90,6 +90,8 @@ static inline bool job_file_is_from_script(const struct wire_pfile *v, uint64_t 
 	return began_ns && v->ctime >= began_ns;
 }
 
+/* The same for PATH, which is missing. */
+bool job_file_may_be_removed_by_script(const char *path, uint64_t began_ns);
 bool job_file_is_local(const char *path);
 /* Cuts the last name off PATH. False, with PATH unchanged, if only "/" would be left. */
 bool job_file_go_up(char *path);

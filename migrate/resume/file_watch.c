@@ -71,6 +71,16 @@ int file_watch_flush(struct file_watch *w, bool replaces)
 					 (uint64_t)lseek(file, 0, SEEK_END));
 }
 
+/* The job has not made that file, but a restart must know that no other program has renamed it. */
+static void journal_rename(struct file_watch *w, const char *path)
+{
+	struct private_version v;
+
+	if (!job_file_stat(path, &v) && S_ISREG(v.f.mode) && v.f.btime < w->began_ns &&
+	    job_file_is_local(path))
+		job_file_put(&w->journal_news, &(struct job_file){ v.f, .flags = REPORT_RENAMED });
+}
+
 /* ---- noting files ---- */
 
 static struct job_file *note(struct file_watch *w, const char *path, uint32_t flags)
@@ -172,6 +182,8 @@ static void take_name(struct file_watch *w, const struct file_report *r)
 
 	/* The kernel merges events, so only the file itself tells which came last. */
 	if (!lstat(r->path, &st)) {
+		if (r->flags & REPORT_RENAMED)
+			journal_rename(w, r->path);
 		if (r->flags & REPORT_RENAMED && job_file_is_local(r->path))
 			note_tree(w, r->path, 0, note_name);
 		else

@@ -23,7 +23,9 @@ static uint8_t describe(const struct resume_dir *d, const struct file_restore_co
 	if (path_is_within(path, d->path))
 		return conf->ended_cleanly ? hint | RESET_BY_SCRIPT : RESET_PUT_BACK;
 	if (job_file_stat(path, &v))
-		return hint;
+		return hint | (job_file_may_be_removed_by_script(path, conf->script_began_ns) ?
+				       RESET_BY_SCRIPT :
+				       0);
 	if (job_file_is_from_script(&v.f, conf->script_began_ns))
 		hint |= RESET_BY_SCRIPT;
 	if (has_author || conf->ended_cleanly ||

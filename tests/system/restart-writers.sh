@@ -27,6 +27,13 @@ for word in sys.argv[1:]:
         out = open(what, "a", buffering=1)
     elif verb == "say":
         print(what, file=out)
+    elif verb == "rename":
+        os.rename(out.name, what)
+    elif verb == "exists":
+        print(os.path.exists(what), file=out)
+    elif verb == "relink":
+        os.link(out.name, what)
+        os.unlink(out.name)
     elif verb == "lock":
         fcntl.flock(out, fcntl.LOCK_EX)
     elif verb == "map":
@@ -89,9 +96,68 @@ user node2 'flock log sh -c "echo other >>log"'
 must_fail "another program has changed this file" restart
 scene=replaced
 saved "open:log say:a wait say:b"
-user node2 'mv log log.1; echo other >log'
+user node2 'cp log log.1; rm log; echo other >log'
 must_fail "another program has changed this file" restart
 must_be "the logs" "$(lines 'log.1 log')" "a other"
+
+step "it follows a file that another program has renamed"
+scene=rotated
+saved "open:log say:a wait say:b"
+user node2 'mv log log.1; echo other >log'
+restart
+must_be "the logs" "$(lines log.1), $(lines log)" "a b, other"
+scene=archived
+saved "open:log say:a wait say:b"
+user node1 'mkdir ../archive; mv log ../archive/old'
+restart --node node3
+must_be "the log" "$(lines ../archive/old)" "a b"
+user node1 '[ ! -e log ]' || fail "the restart has made the old name"
+
+step "it makes the old name again if the job itself has renamed the file, even if that was then moved on"
+for how in rename relink; do
+	scene=$how
+	saved "open:part say:a wait say:b $how:result wait" "$go_on"
+	user node2 'mv result first'
+	restart
+	must_be "the results" "$(lines first), $(lines result)" "a b, a b"
+done
+
+step "it leaves a renamed file alone that the job has written since"
+scene=aside
+saved "open:log say:a wait say:b wait say:c" "$go_on"
+user node2 'mv log first'
+must_fail "/cluster/w/aside/log: this file was renamed" restart
+restart --force
+must_be "the logs" "$(lines first), $(lines log)" "a b, a b c"
+
+step "it stops at a local file that was renamed"
+scene=local-renamed
+saved "open:/tmp/log say:a wait say:b"
+user node1 'mv /tmp/log /tmp/log.1'
+must_fail "/tmp/log: this file was renamed" restart
+user node1 'mv /tmp/log.1 /tmp/log'
+restart
+must_be "the log" "$(lines /tmp/log)" "a b"
+
+step "it does not bring back a closed local file that was renamed after the job had ended"
+scene=local-closed
+user node1 'mkdir /tmp/closed'
+saved "open:/tmp/closed/old say:a open:/tmp/closed/new wait say:b exists:/tmp/closed/old"
+user node1 'sleep 0.5; mv /tmp/closed/old /tmp/closed/taken'
+restart
+must_be "the files" "$(lines /tmp/closed/taken), $(lines /tmp/closed/new)" "a, b False"
+
+step "a checkpoint that succeeds while another program renames a file can be restarted"
+scene=racing
+user node1 'python3 ../job.py open:log.0 say:a wait >/dev/null 2>&1 & job=$!; await "[ -e at.1 ]"
+	for ((i = 0; i < 12; i++)); do
+		{ sleep "0.$(printf %03d $((i * i * 2)))"; mv log.$i log.$((i + 1)); } &
+		cfs checkpoint $job $PWD/saved.$i 2>said || { grep "try again" said && [ ! -e saved.$i ]; } || { cat said; exit 1; }
+		wait $!
+	done
+	kill $job; wait; : >go.1
+	for saved in saved.*; do cfs restart $PWD/$saved || exit; done'
+must_be "the log" "$(lines 'log.*')" a
 
 # Runs SCRIPT under --resume, and kills it after a checkpoint and the steps that follow go.1.
 crashed() # SCRIPT [MEANWHILE]
@@ -129,6 +195,23 @@ scene=unlisted
 crashed 'echo a >>results; wait_for 1; echo b >>results; wait_for 2'
 user node3 'echo other >>results; truncate --size 0 saved/*/later'
 must_fail "it would repeat what it has appended to /cluster/w/unlisted/results" resume
+
+step "after a crash, a job follows a rotated log and repeats no line"
+scene=crash-rotated
+crashed 'exec 3>>log; echo a >&3; wait_for 1; echo b >&3; wait_for 2; echo c >&3'
+user node3 'mv log log.1; : >log'
+resume
+must_be "the logs" "$(lines log.1), $(lines log)" "a b c, "
+
+step "it repeats its own rename of a local file, and stops at that of another program"
+scene=crash-renamed
+crashed 'exec 3>>/tmp/part; echo a >&3; wait_for 1; echo b >&3; mv /tmp/part /tmp/whole; wait_for 2'
+user node1 'cfs run --resume=$PWD/saved sh job </dev/null'
+must_be "the result" "$(lines /tmp/whole)" "a b"
+scene=crash-moved
+crashed 'exec 3>>/tmp/out; echo a >&3; wait_for 1; wait_for 2; echo b >&3'
+must_fail "/tmp/out: it was renamed" user node1 'mv /tmp/out /tmp/out.1; cfs run --resume=$PWD/saved sh job </dev/null'
+must_be "the file" "$(lines '/tmp/out*')" a
 
 step "after a crash it keeps a local file that it replaces, because another program may have written it"
 scene=local

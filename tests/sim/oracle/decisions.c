@@ -27,8 +27,9 @@ static void check_end(struct history *h, const struct state *now, uint64_t ino, 
 	cells_parse(bytes, PAGE_CELLS, cells);
 	for (unsigned i = 0, at = (unsigned)block * PAGE_CELLS; left && i < PAGE_CELLS; i++, at++)
 		if (at >= left->size && cells[i] && cells[i] != in->cells[at])
-			sim_fail(h->sim, "cell %u of inode %" PRIu64 " is back after its truncation",
-				 at, ino);
+			sim_fail(h->sim,
+				 "cell %u of inode %" PRIu64 " is back after its truncation", at,
+				 ino);
 }
 
 void history_decide(struct history *h, const struct state *now, uint64_t ino, uint64_t block,

@@ -120,6 +120,25 @@ bool event_is_same_change(const struct event *a, const struct event *b)
 	return a->since < b->version && b->since < a->version && !strcmp(a->text, b->text);
 }
 
+/* The fields of a change of a primary, from the blank before fs= on; else NULL. */
+static const char *new_primary_of(const struct event *e)
+{
+	const enum event_kind kind = event_kind_of(e);
+
+	return kind == EVENT_FS_FAILOVER || kind == EVENT_FS_MOVED ? strchr(e->text, ' ') : NULL;
+}
+
+bool event_sums_up(const struct event *summary, const struct event *e)
+{
+	const char *a, *b;
+
+	if (e->since < summary->since || e->version > summary->version)
+		return false;
+	a = new_primary_of(summary);
+	b = new_primary_of(e);
+	return a && b && !strncmp(a, b, strcspn(a + 1, " ") + 2);
+}
+
 int event_encode(struct wire_writer *w, const struct event *e)
 {
 	wire_put_u64(w, &e->time_us);

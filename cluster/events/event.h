@@ -58,6 +58,8 @@ bool event_next_field(struct text *rest, struct text *ret_key, char ret_value[EV
 int event_print(struct wire_writer *w, const struct event *e, uint32_t uid);
 /* Whether two nodes have recorded the same change of the configuration. */
 bool event_is_same_change(const struct event *a, const struct event *b);
+/* Does SUMMARY span E's change of a primary? Its node may then have skipped several of those. */
+bool event_sums_up(const struct event *summary, const struct event *e);
 
 int event_encode(struct wire_writer *w, const struct event *e);
 /* The text is borrowed from the reader's bytes. Returns 0 or -EBADMSG. */

@@ -11,9 +11,9 @@ void event_ring_release(struct event_ring *ring)
 	*ring = (struct event_ring){ .size = ring->size };
 }
 
-void event_ring_add(struct event_ring *ring, const struct event *e)
+static void put(struct event_ring *ring, uint64_t number, const struct event *e)
 {
-	size_t at = ring->end++ % ring->size, text_size = strlen(e->text) + 1;
+	size_t at = number % ring->size, text_size = strlen(e->text) + 1;
 	struct event *copy;
 
 	if (!ring->slots)
@@ -26,6 +26,11 @@ void event_ring_add(struct event_ring *ring, const struct event *e)
 		return;
 	*copy = *e;
 	copy->text = memcpy(copy + 1, e->text, text_size);
+}
+
+void event_ring_add(struct event_ring *ring, const struct event *e)
+{
+	put(ring, ring->end++, e);
 }
 
 uint64_t event_ring_first(const struct event_ring *ring)
@@ -45,17 +50,27 @@ const struct event *event_ring_get(const struct event_ring *ring, uint64_t numbe
 	return find(ring, number);
 }
 
+/* A wide range of versions would also match a later change of the same kind. */
+static void narrow(struct event *known, const struct event *e)
+{
+	known->since = e->since > known->since ? e->since : known->since;
+	known->version = e->version < known->version ? e->version : known->version;
+	known->time_us = e->time_us < known->time_us ? e->time_us : known->time_us;
+}
+
 void event_ring_merge(struct event_ring *ring, const struct event *e)
 {
 	for (uint64_t n = event_ring_first(ring); e->version && n < ring->end; n++) {
 		struct event *known = find(ring, n);
 
-		if (!known || !event_is_same_change(known, e))
+		if (!known)
 			continue;
-		/* A wide range of versions would also match a later change of the same kind. */
-		known->since = e->since > known->since ? e->since : known->since;
-		known->version = e->version < known->version ? e->version : known->version;
-		known->time_us = e->time_us < known->time_us ? e->time_us : known->time_us;
+		if (event_is_same_change(known, e))
+			narrow(known, e);
+		else if (event_sums_up(known, e))
+			put(ring, n, e);
+		else if (!event_sums_up(e, known))
+			continue;
 		return;
 	}
 	event_ring_add(ring, e);

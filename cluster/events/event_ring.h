@@ -16,7 +16,10 @@ struct event_ring {
 void event_ring_release(struct event_ring *ring);
 /* Copies E. Without memory the event still takes a number, so readers count it as lost. */
 void event_ring_add(struct event_ring *ring, const struct event *e);
-/* The same, unless the ring has this change from another node: then the earlier time counts. */
+/*
+ * The same, unless the ring has this change from another node: then the earlier time counts. A
+ * single change replaces a summary (event_sums_up()).
+ */
 void event_ring_merge(struct event_ring *ring, const struct event *e);
 uint64_t event_ring_first(const struct event_ring *ring);
 /* NULL if the event is lost, or has not happened yet. */

@@ -179,3 +179,21 @@ Test(event, encoding_counts_the_events_that_it_leaves_out)
 	cr_assert_eq(event_ring_encode(&ring, 0, 1, &w), 9);
 	wire_writer_release(&w);
 }
+
+Test(event, a_node_that_has_skipped_two_failovers_adds_no_third)
+{
+	static const char both[] = "1.000 fs-failover fs=data from=c to=a\n"
+				   "2.000 fs-failover fs=data from=a to=b\n"
+				   "3.000 fs-failover fs=data2 from=c to=b\n";
+
+	for (int is_first = 0; is_first < 2; is_first++) {
+		if (is_first)
+			merge("fs-failover fs=data from=c to=b", 3, 3, 12);
+		merge("fs-failover fs=data from=c to=a", 1, 5, 6);
+		merge("fs-failover fs=data from=a to=b", 2, 8, 9);
+		merge("fs-moved fs=data from=c to=b", 3, 4, 12);
+		merge("fs-failover fs=data2 from=c to=b", 3, 3, 12);
+		cr_assert_str_eq(seen_by(0), both);
+		event_ring_release(&ring);
+	}
+}

@@ -79,34 +79,41 @@ static struct point point_of(const struct load_files *all, const struct load_fil
 			       get_le64(p + 24) };
 }
 
-/* False: that inode of DIR's filesystem has no name. */
-static bool locate(const char *dir, uint64_t ino, char ret_path[PATH_MAX])
+/* 0 or -errno. -ENOENT: that inode of DIR's filesystem has no name. */
+static int locate(const char *dir, uint64_t ino, char ret_path[PATH_MAX])
 {
 	char name[64];
 
 	snprintf(name, sizeof(name), AUTHORS_PATH_XATTR_PREFIX "%" PRIx64, ino);
 	memset(ret_path, 0, PATH_MAX);
-	return getxattr(dir, name, ret_path, PATH_MAX - 1) > 0;
+	if (getxattr(dir, name, ret_path, PATH_MAX - 1) >= 0)
+		return 0;
+	/* DIR is no longer on a filesystem of the cluster. */
+	return errno == ENODATA || errno == EOPNOTSUPP ? -ENOENT : -errno;
 }
 
-/* False if F has no name. RET_PATH is empty if the mount does not show that name. */
-static bool find_name(const struct load_file *f, char ret_path[PATH_MAX])
+/* The same for F. RET_PATH is empty if the mount does not show its name. */
+static int find_name(const struct load_file *f, char ret_path[PATH_MAX])
 {
 	char dir[PATH_MAX], of_dir[PATH_MAX], of_file[PATH_MAX];
 	struct stat st;
 	size_t len, below;
+	int r;
 
 	snprintf(dir, sizeof(dir), "%s", f->path);
 	len = strlen(dirname(dir));
-	if (stat(dir, &st) || !locate(dir, f->ino, of_file) || !locate(dir, st.st_ino, of_dir))
-		return false;
+	if (stat(dir, &st))
+		return -errno;
+	r = locate(dir, f->ino, of_file) ?: locate(dir, st.st_ino, of_dir);
+	if (r)
+		return r;
 	below = strcmp(of_dir, ".") ? strlen(of_dir) + 1 : 0;
 	*ret_path = 0;
 	if (below < len) {
 		dir[len - below] = 0;
 		path_join_into(ret_path, dir, of_file);
 	}
-	return true;
+	return 0;
 }
 
 /*
@@ -119,11 +126,15 @@ int load_files_follow(const struct load_files *all, const struct load_file *f,
 	const struct point point = point_of(all, f);
 	_cleanup_close_ int at = -1, file = -1;
 	struct stat st;
+	int r;
 
 	if (all->author == AUTHOR_NONE || all->is_forced || !(f->hint & RESET_BY_RULE) ||
 	    f->hint & (RESET_BY_SCRIPT | RESET_WITH_DIRECTORY) ||
-	    (!lstat(f->path, &st) && st.st_ino == f->ino) || !find_name(f, ret_path))
+	    (!lstat(f->path, &st) && st.st_ino == f->ino))
 		return 0;
+	r = find_name(f, ret_path);
+	if (r)
+		return r == -ENOENT ? 0 : r;
 	at = open(ret_path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 	file = private_reopen(at, O_RDONLY);
 	if (fstat(file, &st) || st.st_ino != f->ino)

@@ -49,7 +49,7 @@ enum { LOAD_FILES_RENAMED = -ENOTUNIQ };
 
 /*
  * Has another program renamed F? 0: no, or the job gets a new file. 1: the job follows it to
- * RET_PATH. LOAD_FILES_RENAMED. It does not use f->fd.
+ * RET_PATH. LOAD_FILES_RENAMED, or another -errno. It does not use f->fd.
  */
 int load_files_follow(const struct load_files *all, const struct load_file *f,
 		      char ret_path[PATH_MAX]);

@@ -79,16 +79,12 @@ static int save(struct msg_goto_req *req, const char *dir, bool is_first)
 {
 	const struct order_conf conf = { .verb = "checkpoint", .type = MSG_goto, .request = req,
 					 .level = req->files ? SNAPSHOT_LEVEL : 0 };
-	const bool is_new = access(dir, F_OK) != 0;
 	char warning[MOVE_WARNING_MAX];
 	struct run_answer answer;
 	int sock;
 
 	req->save = dir;
 	sock = order_ask(&conf, &answer);
-	/* A refusal leaves the directory empty, and the next try would find its name taken. */
-	if (sock < 0 && is_new && answer.error != -EEXIST)
-		rmdir(dir);
 	if (sock < 0)
 		return answer.error;
 	close(sock);

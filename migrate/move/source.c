@@ -303,7 +303,7 @@ static void act_reply(struct source *s)
 	if (s->p.dry)
 		source_tell_kept_warnings(s);
 	s->thawed_at = uv_hrtime();
-	if (s->save && !s->error && !s->p.save_ends)
+	if (s->save)
 		source_save_finish(s);
 	else
 		source_reply(s);

@@ -51,8 +51,10 @@ struct copy {
 
 struct source_save {
 	uv_work_t work;
+	uv_work_t removal; /* A checkpoint can be cancelled during other work. */
 	const char *state_dir;
 	char *path;
+	bool has_directory;
 	struct saved saved;
 	struct plan_devs cfs;
 	char images[300]; /* where they are when the process goes on */
@@ -116,13 +118,13 @@ static void remove_copies(struct source_save *sv)
 }
 
 /* Runs FN in a worker, then DONE on the loop; s->error is set when it refused. */
-static void work(struct source *s, uv_work_cb fn, uv_after_work_cb done)
+static void work(struct source *s, uv_work_t *w, uv_work_cb fn, uv_after_work_cb done)
 {
-	s->save->work.data = s;
+	w->data = s;
 	s->pending++;
-	if (long_work_queue(s->svc->loop, &s->save->work, fn, done)) {
+	if (long_work_queue(s->svc->loop, w, fn, done)) {
 		refuse(s->save, -ENOMEM, "the checkpoint");
-		done(&s->save->work, 0);
+		done(w, 0);
 	}
 }
 
@@ -185,11 +187,6 @@ static void refuse_dir(struct source_save *sv, int error)
 	format_line(sv->reason, sizeof(sv->reason), "%s", *sv->dir.problem ? sv->dir.problem : why_not_copied(error));
 }
 
-static int remove_directory(void *path)
-{
-	return rmdir(path);
-}
-
 static void check_dir(struct source *s)
 {
 	struct source_save *sv = s->save;
@@ -200,10 +197,8 @@ static void check_dir(struct source *s)
 		top = saved_dir_fail(&sv->dir, -EOPNOTSUPP, "", "--files is not for virtual machines, whose disks are saved without it");
 	else
 		top = rights_of(s->p.root, &sv->dir.head.rights) ?: saved_dir_open(&sv->dir, &sv->saved);
-	if (top < 0) {
+	if (top < 0)
 		refuse_dir(sv, top);
-		rights_use(&sv->saved.owner, remove_directory, sv->path);
-	}
 }
 
 static void make_directory(uv_work_t *w)
@@ -244,6 +239,7 @@ static void made(uv_work_t *w, int status)
 
 	(void)status;
 	take_error(s);
+	s->save->has_directory = s->save->saved.dir >= 0;
 	s->begun_at = uv_hrtime();
 	if (s->error)
 		source_feed(s, SOURCE_REFUSED);
@@ -272,7 +268,7 @@ void source_save_begin(struct source *s)
 	s->save->has_snapshots = s->svc->config->level >= SNAPSHOT_LEVEL;
 	wire_writer_init(&s->save->copies);
 	s->save->copies.level = s->save->backing.level = s->svc->config->level;
-	work(s, make_directory, made);
+	work(s, &s->save->work, make_directory, made);
 }
 
 /* ---- [worker] while it stands still ---- */
@@ -582,6 +578,19 @@ static int add_messages(struct source *s)
 	return r ? r : saved_add(to, "copies", s->save->copies.buf, s->save->copies.len);
 }
 
+static int remove_directory(void *path)
+{
+	return rmdir(path);
+}
+
+/* The next try would find its name taken. */
+static void remove_refused(uv_work_t *w)
+{
+	const struct source *s = w->data;
+
+	rights_use(&s->save->saved.owner, remove_directory, s->save->path);
+}
+
 static void write_rest(uv_work_t *w)
 {
 	struct source *s = w->data;
@@ -606,6 +615,7 @@ static void write_rest(uv_work_t *w)
 	if (r) {
 		refuse(sv, r, what);
 		remove_copies(sv);
+		remove_refused(w);
 	}
 }
 
@@ -625,7 +635,7 @@ static void save_and_kill(uv_work_t *w)
 
 void source_save_files(struct source *s)
 {
-	work(s, s->p.save_ends ? save_and_kill : copy_files, copied);
+	work(s, &s->save->work, s->p.save_ends ? save_and_kill : copy_files, copied);
 }
 
 static void written(uv_work_t *w, int status)
@@ -640,5 +650,10 @@ static void written(uv_work_t *w, int status)
 
 void source_save_finish(struct source *s)
 {
-	work(s, write_rest, written);
+	if (s->error && s->save->has_directory)
+		work(s, &s->save->removal, remove_refused, written);
+	else if (!s->error && !s->p.save_ends)
+		work(s, &s->save->work, write_rest, written);
+	else
+		source_reply(s);
 }

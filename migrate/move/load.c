@@ -717,13 +717,14 @@ static void vm_files_replaced(uv_work_t *w, int status)
 static void finish_files(uv_work_t *w)
 {
 	struct load *l = w->data;
-	char cause[REASON_MAX];
+	char cause[REASON_MAX], removed[LOAD_LOCAL_TEXT_MAX];
+	const char *more = l->vm_files.nr && load_vm_finish(&l->vm_files, l->error) ? l->vm_files.problem : removed;
 
-	load_local_finish(&l->local, l->error ? NULL : l->job);
-	if (!l->vm_files.nr || !load_vm_finish(&l->vm_files, l->error))
+	load_local_finish(&l->local, l->error ? NULL : l->job, removed);
+	if (!*more)
 		return;
 	memcpy(cause, l->reason, sizeof(cause));
-	format_line(l->reason, sizeof(l->reason), "%.400s; %s", cause, l->vm_files.problem);
+	format_line(l->reason, sizeof(l->reason), "%.400s; %s", cause, more);
 }
 
 static void files_finished(uv_work_t *w, int status)

@@ -462,12 +462,26 @@ static int remove_old_versions(void *ctx)
 	return 0;
 }
 
-/* If the restart has brought back a directory of the job's, all that was in it stays. */
-void load_local_finish(struct load_local *all, const char *job)
+struct removal {
+	struct private_base list;
+	char *text;
+};
+
+static int remove_unclaimed(void *ctx)
 {
-	_cleanup_files_ struct private_file *unclaimed = NULL;
+	struct removal *r = ctx;
+
+	unclaimed_remove(&r->list, r->text, LOAD_LOCAL_TEXT_MAX);
+	return 0;
+}
+
+/* If the restart has brought back a directory of the job's, all that was in it stays. */
+void load_local_finish(struct load_local *all, const char *job, char ret_text[LOAD_LOCAL_TEXT_MAX])
+{
+	struct removal unclaimed = { { .origin = all->base.origin }, ret_text };
 	char above[PATH_MAX];
 
+	*ret_text = 0;
 	if (!all->files)
 		return;
 	rights_use(all->user, remove_old_versions, all);
@@ -479,12 +493,15 @@ void load_local_finish(struct load_local *all, const char *job)
 		struct private_version now;
 
 		if (f->is_made && is_unclaimed(all, path) && dir &&
-		    (!dir->is_made || private_find(unclaimed, above)) &&
+		    (!dir->is_made || private_find(unclaimed.list.files, above)) &&
 		    !private_look(all->root, path, &now))
-			private_set(&unclaimed, &now.f);
+			private_set(&unclaimed.list.files, &now.f);
 	}
-	if (job && unclaimed)
-		unclaimed_store(job, &all->base.origin, unclaimed);
+	if (unclaimed.list.files && job)
+		unclaimed_store(job, &all->base.origin, unclaimed.list.files);
+	else if (unclaimed.list.files)
+		rights_use(all->user, remove_unclaimed, &unclaimed);
+	private_clear(&unclaimed.list.files);
 }
 
 void load_local_release(struct load_local *all)

@@ -34,6 +34,7 @@ struct load_local {
 
 /* The error for a name that is another user's, or another kind of file. */
 enum { LOAD_LOCAL_TAKEN = -ETXTBSY };
+enum { LOAD_LOCAL_TEXT_MAX = 600 };
 
 /* These return 0 or -errno. */
 int load_local_open(struct load_local *all);
@@ -43,8 +44,11 @@ int load_local_judge(struct load_local *all);
 int load_local_put_back(struct load_local *all, const struct wire_blob *uses);
 /* Leaves among the images what the source of a move would. IS_AWAY: the target is another node. */
 int load_local_pack(struct load_local *all, bool is_away);
-/* After the restore. JOB is NULL if that has failed. */
-void load_local_finish(struct load_local *all, const char *job);
+/*
+ * After the restore. JOB is NULL if that has failed. The files that may be another program's then
+ * go again (unclaimed.h), and RET_TEXT says so or is empty.
+ */
+void load_local_finish(struct load_local *all, const char *job, char ret_text[LOAD_LOCAL_TEXT_MAX]);
 void load_local_release(struct load_local *all);
 
 #endif

@@ -9,7 +9,7 @@
 exec </dev/null
 
 user() { on "${2:-node1}" setpriv --reuid 1234 --regid 1234 --clear-groups env -C /cluster/w bash -ec "$1"; } # SCRIPT [NODE]
-await_daemon() { eventually 30 "node1 runs jobs" user 'cfs run true'; }
+await_daemon() { eventually 30 "${1:-node1} runs jobs" user 'cfs run true' "${1:-node1}"; } # [NODE]
 # Saves a shell between its two scripts, after another program has run OTHER.
 save() # BEFORE AFTER OTHER OPTIONS
 {
@@ -74,6 +74,22 @@ for node in node1 node2; do
 	kept=${BASH_REMATCH[0]}
 	must_be "the kept files" "$(user "cd $kept/tmp; echo * \$(<result); rm -r $kept" $node)" "lock other result 1"
 done
+
+step "a restart that fails leaves no such file either"
+user 'cd /tmp; rm -r parts changed input held' node2
+arm node2 move_target_restored:fail=5
+await_daemon node2
+must_fail "brought back /tmp/" user 'cfs restart saved' node2
+user '[ ! -e /tmp/lock -a ! -e /tmp/other ]; rm -r /tmp/held /var/tmp/cfs-kept-*' node2 || fail "the failed restart has left them"
+
+step "a checkpoint that fails leaves no directory in the way of the next one"
+arm node1 move_source_frozen:fail=5
+await_daemon
+user 'sleep 1000 >/dev/null 2>&1 & trap "kill $!" EXIT; sleep 0.5
+	for try in fails works; do
+		echo $PWD/again >/cluster/proc/$!/checkpoint && result=works || result=fails
+		[ $result = $try ]
+	done'
 
 step "a later checkpoint remembers which files the process has read"
 save 'echo 1 | tee /tmp/read >/tmp/unread' 'cat /tmp/read; : >has-read; until [ -e end ]; do sleep 1; done' : ''

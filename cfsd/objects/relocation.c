@@ -55,8 +55,7 @@ static bool has_any_to_code(const struct volume *v)
 
 static bool coding_frees_space(const struct volume *v)
 {
-	return space_cost(v->svc->config, job_settings(v)) <
-	       space_cost_of_replicas(v->svc->config, job_settings(v));
+	return space_coding_frees(v->svc->config, job_settings(v));
 }
 
 static bool is_coding_urgent(const struct volume *v)

@@ -489,8 +489,10 @@ static void copied(uv_work_t *w, int status)
 static int add_images(struct source_save *sv)
 {
 	_cleanup_dir_ DIR *d = opendir(sv->images);
-	int r = d ? 0 : -errno;
+	int r = 0;
 
+	if (!d)
+		return -errno;
 	DIR_FOREACH(d, e) {
 		_cleanup_close_ int fd = -1;
 

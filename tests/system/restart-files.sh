@@ -79,8 +79,10 @@ step "a restart that fails leaves no such file either"
 user 'cd /tmp; rm -r parts changed input held' node2
 arm node2 move_target_restored:fail=5
 await_daemon node2
-must_fail "brought back /tmp/" user 'cfs restart saved' node2
-user '[ ! -e /tmp/lock -a ! -e /tmp/other ]; rm -r /tmp/held /var/tmp/cfs-kept-*' node2 || fail "the failed restart has left them"
+! said=$(user 'cfs restart saved 2>&1' node2) || fail "the restart has not failed"
+[[ $said == *"brought back /tmp/"* && $said =~ /var/tmp/cfs-kept-[[:alnum:]]+ ]] || fail "it said: $said"
+user "rm -r /tmp/held ${BASH_REMATCH[0]}" node2
+user '[ ! -e /tmp/lock -a ! -e /tmp/other ]' node2 || fail "the failed restart has left them"
 
 step "a checkpoint that fails leaves no directory in the way of the next one"
 arm node1 move_source_frozen:fail=5

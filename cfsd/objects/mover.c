@@ -38,14 +38,13 @@ static uint64_t quiet_ms(const struct volume *v)
 }
 
 /* What files are owed was judged as if the disks would fill evenly. They need not. */
-static uint32_t choose_volume(const struct volume *v, uint32_t size)
+static uint32_t choose_place(const struct volume *v, uint32_t size)
 {
-	struct space_wish wish = { job_settings(v), size, .frees_own = true };
-	const uint32_t place = object_client_choose(v->svc->objects, &wish);
+	const struct space_wish wish = { job_settings(v), size, .may_use_reserve = true };
+	const uint32_t place = relocation_first_place(v, size);
 
 	if (place || !v->serving->objects.reservations.owed)
 		return place;
-	wish.may_use_reserve = true;
 	return object_client_choose(v->svc->objects, &wish);
 }
 
@@ -132,7 +131,7 @@ static void begin_put(struct volume *v, struct mover_job *job)
 		return;
 	}
 	job->state = JOB_PUTTING;
-	place = choose_volume(v, size);
+	place = choose_place(v, size);
 	if (!place) {
 		end_job(v, job, -EREMCHG);
 		return;
@@ -188,7 +187,7 @@ static bool take_chunk(struct volume *v, struct mover_job *job)
 	    undecided_may_exist(v) || store_has_many_cuts(v->store) ||
 	    !chunk_queue_take(&m->queue, quiet_ms(v), now, &job->ino, &job->index))
 		return false;
-	if (choose_volume(v, object_sizes()->chunk))
+	if (choose_place(v, object_sizes()->chunk))
 		return true;
 	chunk_queue_add(&m->queue, job->ino, job->index, 0);
 	m->retry_at_ms = now + JOB_RETRY_MS / 4;
@@ -348,7 +347,7 @@ static bool must_wait_for_packer(struct volume *v, int status)
 	if (room_io_space(v, &own) < 0)
 		return false;
 	last = 2 * room_root_part(room_size(&own));
-	return own.free < last && choose_volume(v, object_sizes()->chunk) &&
+	return own.free < last && choose_place(v, object_sizes()->chunk) &&
 	       packer_makes_room(v, own.free, status ? ROOM_META : last / 8);
 }
 
@@ -377,7 +376,7 @@ bool mover_holds_back(struct request *r, int status)
 		if (!has_work || !s->mover.is_short ||
 		    r->needs.bytes.off + r->needs.room <= object_sizes()->kept + ROOM_META ||
 		    room_io_space(v, &own) < 0 || own.free >= space_reserve(room_size(&own)) ||
-		    !choose_volume(v, object_sizes()->chunk))
+		    !choose_place(v, object_sizes()->chunk))
 			return false;
 	}
 	if (!has_work || !(request_is_patient(r) || (status && has_moved && !s->error)))

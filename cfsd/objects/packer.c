@@ -6,11 +6,12 @@
 #include <sys/param.h>
 
 #include "cfsd/objects/job.h"
+#include "cfsd/objects/relocation.h"
 #include "cfsd/replica/undecided.h"
 #include "cfsd/volume/commit.h"
+#include "cluster/config/config_storage.h"
 #include "common/array.h"
 #include "common/nsec.h"
-#include "fs/objects/client.h"
 #include "fs/ops/content.h"
 #include "fs/snapshot/capture.h"
 
@@ -142,8 +143,7 @@ static void begin_put(struct volume *v, struct pack_job *job)
 {
 	struct object_service *s = &v->serving->objects;
 	const uint32_t size = job->packing.size;
-	const struct space_wish wish = { job_settings(v), size, .frees_own = true };
-	const uint32_t place = object_client_choose(v->svc->objects, &wish);
+	const uint32_t place = relocation_first_place(v, size);
 	bool has_any = false;
 
 	job->bytes = place ? calloc(1, size) : NULL;

@@ -55,7 +55,8 @@ static bool has_any_to_code(const struct volume *v)
 
 static bool coding_frees_space(const struct volume *v)
 {
-	return space_coding_frees(v->svc->config, job_settings(v));
+	return space_cost(v->svc->config, job_settings(v)) <
+	       space_cost_of_replicas(v->svc->config, job_settings(v));
 }
 
 static bool is_coding_urgent(const struct volume *v)
@@ -349,6 +350,14 @@ bool relocation_is_freeing(const struct volume *v)
 	for (const struct relocation_job *job = s->jobs; job < s->jobs + RELOCATION_JOBS; job++)
 		is_coding |= job->state != JOB_FREE && job->goal == GOAL_STRIPE;
 	return is_coding && relocation_may_free(v);
+}
+
+uint32_t relocation_first_place(const struct volume *v, uint32_t size)
+{
+	const struct space_wish wish = { job_settings(v), size, .frees_own = true };
+	const uint32_t set = is_coding_urgent(v) ? choose_stripe(v, size, v->fs) : 0;
+
+	return set ?: object_client_choose(v->svc->objects, &wish);
 }
 
 void relocation_release(struct object_service *s)

@@ -14,6 +14,11 @@ bool relocation_is_busy(const struct object_service *s);
 bool relocation_may_free(const struct volume *v);
 /* Has it also done so lately? */
 bool relocation_is_freeing(const struct volume *v);
+/*
+ * The place for SIZE bytes that leave the filesystem's own replicas, or 0. While coding is urgent,
+ * that is a stripe set: full disks may have no room for the way through a data volume.
+ */
+uint32_t relocation_first_place(const struct volume *v, uint32_t size);
 void relocation_release(struct object_service *s);
 
 #endif

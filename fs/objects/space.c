@@ -49,11 +49,6 @@ double space_cost(const struct config *c, const struct config_fs *fs)
 	return code ? cost_of_code(code) : space_cost_of_replicas(c, fs);
 }
 
-bool space_coding_frees(const struct config *c, const struct config_fs *fs)
-{
-	return space_cost(c, fs) < space_cost_of_replicas(c, fs);
-}
-
 /* The data volume, or any slot of the stripe set. NULL for a tier. */
 static const struct config_fs *volume_at(const struct config *c, uint32_t place)
 {
@@ -232,8 +227,7 @@ static double cost_of(const struct volume_space *s, const struct config *c,
 		cost += (volume->server == wish->primary ? 5 : 8 + weight * load_of(s, node)) /
 			(double)MAX(usable, wish->size);
 	}
-	/* A move within the same full disks gains nothing, unless the object is then coded. */
-	return any_fits || space_coding_frees(c, wish->fs) ? cost : 0;
+	return any_fits ? cost : 0;
 }
 
 uint32_t space_choose_volume(struct volume_space *s, const struct config *c,

@@ -61,8 +61,6 @@ uint64_t space_with_own(uint64_t volumes_free, const struct room_left *own, bool
 double space_cost_of_replicas(const struct config *c, const struct config_fs *fs);
 double space_cost(const struct config *c, const struct config_fs *fs);
 double space_cost_at(const struct config *c, uint32_t place);
-/* Has FS a code that takes less space than its replicas? */
-bool space_coding_frees(const struct config *c, const struct config_fs *fs);
 /* Does an object of FS free as much at PLACE as it then takes, at COST, on that class of disks? */
 bool space_move_frees(const struct config *c, const struct config_fs *fs, uint32_t place,
 		      double cost);

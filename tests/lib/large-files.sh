@@ -24,3 +24,16 @@ own_mib() { stored_mib -path '*/fs/1/*'; }
 objects_mib() { stored_mib ! -path '*/fs/1/*'; }
 holds() { test "$($1)" "$2" "$3"; } # FUNCTION OPERATOR NUMBER
 must_hold() { holds "$@" || fail "$1 is $($1), and not $2 $3"; }
+
+# Stores nine tenths of what df shows in /cluster/d, reads it on another node, and removes it.
+fill_nine_tenths() # UID FILE-SIZE
+{
+	local shown sum
+	shown=$(free_mib)
+	sum=$(on node2 sh -c 'head -c "$0"M /dev/urandom | tee /tmp/source | cksum' $((shown * 9 / 10)))
+	ON_LIMIT=300 on node2 setpriv --reuid "$1" split -a 4 -b "$2" /tmp/source /cluster/d/ ||
+		fail "df showed $shown MiB, and $(on node2 du -sm /cluster/d) fit"
+	must_be "the files" "$(on node3 sh -c 'cat /cluster/d/* | cksum')" "$sum"
+	on node2 find /cluster/d -type f -delete
+	eventually 120 "the space is back" holds free_mib -ge $((shown * 9 / 10))
+}

@@ -128,20 +128,6 @@ Test(space, the_mover_may_use_the_reserve_of_the_disks_that_it_frees)
 	cr_assert_eq(choose(true), 0);
 }
 
-Test(space, the_mover_goes_on_within_full_disks_if_coding_then_frees_them)
-{
-	struct config_fs coded = user;
-	struct space_wish wish = { &coded, MIB, .frees_own = true };
-
-	coded.spread = SPREAD_ON;
-	coded.storage[STORAGE_CODE] = CODE_OF(2, 2);
-	for (uint32_t node = 1; node <= NODES; node++)
-		set_free(node, 50);
-	cr_assert_eq(space_choose_volume(&space, c, &wish, NOW_MS), 1);
-	wish.frees_own = false;
-	cr_assert_eq(space_choose_volume(&space, c, &wish, NOW_MS), 0);
-}
-
 Test(space, degraded_volumes_come_last_and_a_single_replica_never)
 {
 	for (size_t i = 0; i < NODES; i++)

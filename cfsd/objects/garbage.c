@@ -172,6 +172,7 @@ static void begin_deletion(struct volume *v, struct collector *c)
 		job_wake(v);
 		return;
 	}
+	sweep_note_visit(v, first->place);
 	job_call_start(v, &c->deletion,
 		       &(struct object_request){ .verb = OBJECT_DELETE,
 						 .place = first->place,
@@ -189,7 +190,7 @@ static void end_deletion(struct volume *v, struct collector *c)
 		r = catalog_forget_garbage(&e.keys, &c->objects[c->nr_done + i]);
 	if (job_commit(v, &e, r) < 0 && !(c->objects[c->nr_done].place & PLACE_TIER))
 		v->serving->objects.new_garbage.is_complete = false;
-	sweep_note_deletion(v, c->objects[c->nr_done].place);
+	sweep_note_visit(v, c->objects[c->nr_done].place);
 	c->nr_done += c->nr_asked;
 	c->nr_asked = 0;
 }

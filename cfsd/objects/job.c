@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cfsd/core/pace.h"
+#include "cfsd/objects/sweep.h"
 #include "cfsd/replica/repair.h"
 #include "cfsd/replica/sync.h"
 #include "cfsd/volume/commit.h"
@@ -53,6 +54,8 @@ static void call_done(void *ctx, int status, struct wire_blob result)
 	struct job_call *c = ctx;
 
 	c->status = result.len ? wire_put_bytes(&c->result, result.p, result.len) : status;
+	if (c->puts_on_node && status < 0 && status != -ENOSPC)
+		sweep_expect_late_put(c->v);
 	job_wake(c->v);
 }
 
@@ -60,6 +63,7 @@ void job_call_start(struct volume *v, struct job_call *c, const struct object_re
 {
 	job_call_release(c);
 	c->v = v;
+	c->puts_on_node = rq->verb == OBJECT_PUT && !(rq->place & PLACE_TIER);
 	c->status = object_call(v->svc->objects, rq, call_done, c, &c->call);
 }
 

@@ -18,8 +18,8 @@
 
 enum {
 	FIRST_MS = 3600000,
-	FIRST_CODED_MS =
-		180000, /* The former primary may have left shards on a node that was down. */
+	/* By then, the puts of a former primary and those that were given up have arrived. */
+	LATE_PUT_MS = 180000,
 	RETRY_MS = 600000,
 	DAY_MS = 86400000,
 };
@@ -169,6 +169,7 @@ static void step(struct volume *v, struct sweep *s)
 	struct object_request rq = { .verb = OBJECT_LIST, .place = s->place };
 	int more = s->call.status ?: 1;
 
+	sweep_note_visit(v, s->place);
 	s->names.len = 0;
 	if (more > 0 && s->is_listing)
 		more = take_names(v, s);
@@ -200,10 +201,18 @@ static bool is_whole(const struct config *c, uint32_t place)
 	       config_stripe_faults(c, &set) >= (int)CODE_M(set.code);
 }
 
-void sweep_note_deletion(struct volume *v, uint32_t place)
+void sweep_note_visit(struct volume *v, uint32_t place)
 {
 	if (place_is_stripe(place) && !is_whole(v->svc->config, place))
 		v->serving->objects.sweep.has_left_shards = true;
+}
+
+void sweep_expect_late_put(struct volume *v)
+{
+	struct sweep *s = &v->serving->objects.sweep;
+
+	s->late_ms = volume_now_ms(v) + LATE_PUT_MS;
+	s->due_ms = MIN(s->due_ms ?: UINT64_MAX, s->late_ms);
 }
 
 /* The next sweep can delete the shards that were skipped. */
@@ -226,9 +235,9 @@ void sweep_tick(struct volume *v)
 								  0;
 	struct sweep *s = &v->serving->objects.sweep;
 
-	if (!s->due_ms)
-		s->due_ms = now +
-			    (job_settings(v)->storage[STORAGE_CODE] ? FIRST_CODED_MS : FIRST_MS);
+	if (!s->due_ms && job_settings(v)->storage[STORAGE_CODE])
+		sweep_expect_late_put(v);
+	s->due_ms = s->due_ms ?: now + FIRST_MS;
 	if (have_slots_returned(v->svc->config, s))
 		s->due_ms = now;
 	if (s->has_kept)
@@ -245,7 +254,7 @@ void sweep_tick(struct volume *v)
 		step(v, s);
 		return;
 	}
-	s->due_ms = now + DAY_MS;
+	s->due_ms = now < s->late_ms ? s->late_ms : now + DAY_MS;
 	s->nr_destroyed = nr_destroyed;
 	s->grace_sum = sum_graces(v->svc->config);
 	s->has_failed = s->has_kept = false;

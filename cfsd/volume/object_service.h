@@ -18,6 +18,7 @@ struct job_call {
 	struct volume *v;
 	struct object_call *call; /* NULL once it has ended */
 	int status;
+	bool puts_on_node; /* and not into a tier */
 	struct wire_writer result;
 };
 
@@ -244,12 +245,13 @@ struct object_service {
 
 	struct sweep {
 		uint64_t due_ms;
+		uint64_t late_ms; /* A sweep that begins earlier can miss a put. */
 		uint64_t nr_destroyed; /* filesystems, at the start of the last sweep */
 		uint32_t place; /* 0: none runs */
 		bool is_listing, has_failed;
 		bool has_kept; /* objects in a tier, because of its settings, */
 		uint64_t grace_sum; /* which were these at its start */
-		bool has_left_shards; /* A deletion has skipped a slot, */
+		bool has_left_shards; /* A listing or a deletion has skipped a slot, */
 		uint64_t version; /* and a slot was still missing in this configuration. */
 		struct object_name after;
 		struct wire_writer names;

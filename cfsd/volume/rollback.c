@@ -301,6 +301,8 @@ void rollback_tick(struct volume *v)
 		settle(v);
 	if (repl_is_unconfirmed(v->repl))
 		tell_waiting(v);
+	if (rb->tell_at_ms && repl_config(v->repl)->nr_in_sync > 1)
+		rb->tell_at_ms = 0;
 	if (rb->tell_at_ms && volume_now_ms(v) >= rb->tell_at_ms)
 		tell_uncompared(v);
 	if (!v->serves || !has_news(v))

@@ -69,6 +69,11 @@ back_up node1
 back_up node2
 start_both
 eventually 60 "two copies" settled node2
+# The copies have been compared, although node1 leaves again at once. The last step reads the logs.
+stop node1
+sleep 3
+lab start node1
+eventually 60 "two copies" settled node2
 # Each move takes the lost history further than the restored cluster gets by itself.
 for _ in 1 2 3 4 5 6; do
 	on node1 sh -ec 'cfs fs move root node1; cfs fs move root node2' >/dev/null

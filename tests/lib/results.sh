@@ -27,8 +27,11 @@ collect() # NEWER-THAN DIRECTORY...
 # skip_scene of functions.sh writes these lines.
 count_skipped_scenes() { grep -ac '^skipped scene: ' "$1" || true; } # LOG
 
+causes=()
+
 show_failed() # LOG
 {
+	causes+=("${1#"$top/"}: $(grep -aE -m 1 '^(FAILED:|not ok |ended with status )' "$1" | cut -c -300 || true)")
 	echo "--- failed: ${1#"$top/"}; the end of its log, without what passed, and of what its nodes said:"
 	grep -vE '^(ok|PASS:) ' "$1" | sed '/^--- /Q' | tail -n 60 | sed 's/^/    /'
 	sed -n '/^--- /,$p' "$1" | tail -n 60 | sed 's/^/    /'
@@ -80,6 +83,7 @@ skip_stage() # WORDS REASON
 
 finish()
 {
+	((${#causes[@]} == 0)) || printf 'failed: %s\n' "${causes[@]%: }"
 	echo "$passed passed, $failed failed, $skipped skipped, in $SECONDS s"
 	[[ $failed == 0 && $passed -gt 0 ]]
 	exit

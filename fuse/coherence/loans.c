@@ -41,6 +41,7 @@ struct loan {
 	struct account *account;
 	struct taker *changer;
 	uint64_t number; /* 0: the kernel cannot be told, the loan has to run out */
+	uint64_t other_number; /* of its directory, under which it was changed. That one is told next. */
 	uint64_t change, listing;
 	uint64_t until_ms; /* by the replies that were taken */
 	size_t nr_takers;  /* threads that may not have taken theirs */
@@ -483,8 +484,14 @@ void loans_name_ended(struct loans *l, const struct loan_id *id, uint64_t ticket
 {
 	struct loan *n = loan_find(l, id->ino, id->name);
 
-	if (n && n->ticket == ticket)
+	if (!n || n->ticket != ticket)
+		return;
+	if (!n->other_number) {
 		loan_free(l, n);
+		return;
+	}
+	n->number = n->other_number;
+	n->other_number = n->ticket = 0;
 }
 
 /* ---- this mount's own changes ---- */
@@ -547,9 +554,11 @@ static void shut_for_change(struct loans *l, struct loan *n, uint64_t number, st
 	loans_attr_changed(l, n->ino, UINT64_MAX);
 	drop_changer(n);
 	n->ticket = 0; /* a notification that was sent earlier says nothing about what the change leaves there */
-	if (n->number != number)
+	if (n->number != number && !n->other_number)
+		n->other_number = number;
+	else if (n->number != number && n->other_number != number)
 		n->number = 0;
-	if (!t || !n->number) {
+	if (!t || !n->number || n->other_number) {
 		recall(l, n, 0, false);
 		return;
 	}

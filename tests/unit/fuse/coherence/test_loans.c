@@ -12,7 +12,7 @@ static const struct loan_id file = { FILE_INO, FILE_INO, "" }, dir = { DIR_INO, 
 static const struct loan_id names[] = { { DIR_INO, DIR_INO, "a" }, { OTHER_DIR, OTHER_DIR, "b" } };
 
 static struct loans *l;
-static uint64_t now = 1000, ticket, given_up;
+static uint64_t now = 1000, ticket, told_number, given_up;
 static uint32_t late; /* the thread that has not taken its reply */
 static unsigned nr_attrs_ended;
 static bool lacks_inode; /* The kernel has not made the inode yet. */
@@ -40,7 +40,8 @@ static bool end_attr(void *ctx, const struct loan_id *id)
 
 static void end_name(void *ctx, const struct loan_id *id, uint64_t number)
 {
-	(void)ctx, (void)id;
+	(void)ctx;
+	told_number = id->number;
 	ticket = number;
 }
 
@@ -88,6 +89,21 @@ Test(loans, nothing_is_lent_to_an_unseen_thread_or_under_two_numbers)
 	cr_assert(!loans_lend(l, &file, &(struct loan_terms){ .ms = MS }));
 	cr_assert(lend(&dir));
 	cr_assert(!lend(&(struct loan_id){ DIR_INO, 99, "" }));
+}
+
+Test(loans, a_name_that_is_changed_under_another_number_ends_under_both)
+{
+	const struct loan_id changed = { DIR_INO, 99, "a" };
+
+	cr_assert(lend(names));
+	cr_assert_eq(loans_change_begins(l, CHANGER, &changed, 1), 0);
+	pass(1);
+	cr_assert_eq(told_number, DIR_INO);
+	loans_name_ended(l, names, ticket);
+	pass(1);
+	cr_assert(told_number == 99 && loans_is_shut(l, DIR_INO));
+	loans_name_ended(l, &changed, ticket);
+	cr_assert(!loans_is_shut(l, DIR_INO));
 }
 
 Test(loans, attributes_end_at_once_and_are_not_lent_again_soon)

@@ -56,30 +56,39 @@ struct scrub_objects {
 	uint64_t unmapped_bytes; /* in rows that name no known object */
 	uint64_t logged_ino;
 	struct scrub_report found;
+	bool is_second; /* The first check has started a salvage. */
 };
 
-struct scrub_objects *scrub_objects_new(struct volume *v)
+static void begin_check(struct scrub_objects *so, struct volume *v, bool is_second)
 {
-	struct scrub_objects *so = calloc(1, sizeof(*so));
-
-	if (!so)
-		return NULL;
-	so->v = v;
+	*so = (struct scrub_objects){ .v = v, .is_second = is_second };
 	so->began_ms = volume_now_ms(v);
 	so->next = *KEY_KIND(META_OBJECT);
 	so->found.read_errors = missing_load(store_view(v->store), &so->known) < 0;
-	return so;
 }
 
-void scrub_objects_free(struct scrub_objects *so)
+static void release_check(struct scrub_objects *so)
 {
-	if (!so)
-		return;
 	object_call_cancel(&so->call);
 	for (size_t i = 0; i < so->nr_places; i++)
 		wire_writer_release(&so->places[i].page);
 	free(so->places);
 	free(so->missing);
+}
+
+struct scrub_objects *scrub_objects_new(struct volume *v)
+{
+	struct scrub_objects *so = malloc(sizeof(*so));
+
+	if (so)
+		begin_check(so, v, false);
+	return so;
+}
+
+void scrub_objects_free(struct scrub_objects *so)
+{
+	if (so)
+		release_check(so);
 	free(so);
 }
 
@@ -324,6 +333,11 @@ bool scrub_objects_step(struct scrub_objects *so, struct scrub_report *report)
 	update_record(so, report != NULL);
 	if (!report)
 		return true;
+	if (!so->is_second && so->nr_missing && so->v->serving->objects.repack.must_salvage) {
+		release_check(so);
+		begin_check(so, so->v, true);
+		return false;
+	}
 #define X(name) report->name += so->found.name;
 	SCRUB_COUNTERS(X)
 #undef X

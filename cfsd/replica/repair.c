@@ -36,12 +36,16 @@ static uint64_t first_offset(struct chunk_id id, uint64_t blocks)
 	return id.chunk * CHUNK_SIZE + (uint64_t)__builtin_ctzll(blocks) * BLOCK_SIZE;
 }
 
-/* The node whose version may replace any block that has CHECKSUM_BAD here; 0: none. */
-static uint32_t donor_of_unsynced(struct volume *v)
+/* The source_bit() of each node whose version may replace a block that has CHECKSUM_BAD here. */
+static uint32_t donors_of_unsynced(struct volume *v)
 {
-	return v->repairing.has_recovered && !store_damage(v->store)->has_spoiled ?
-		       v->repairing.predecessor :
-		       0;
+	uint32_t bits = 0;
+
+	if (!v->repairing.has_recovered || store_damage(v->store)->has_spoiled)
+		return 0;
+	for (size_t i = 0; i < v->repairing.nr_peers; i++)
+		bits |= source_bit(v, v->repairing.peers[i]);
+	return bits;
 }
 
 /* ---- requests ---- */
@@ -66,7 +70,7 @@ static void check_block_at(struct volume *v, uint64_t ino, uint64_t off)
 }
 
 /*
- * The former primary may lack a truncation, and take_block() cuts its version at the present size.
+ * A donor may lack a truncation, and take_block() cuts its version at the present size.
  * So a file must not grow before its last block is repaired, or the bytes behind its end come back.
  */
 static void check_old_ends(struct volume *v)
@@ -92,7 +96,7 @@ static void check_edges(struct volume *v)
 	const struct txn *txn = &v->txn;
 	struct extent e;
 
-	if (donor_of_unsynced(v))
+	if (donors_of_unsynced(v))
 		check_old_ends(v);
 	for (size_t pos = 0; extent_next(txn->extents.buf, txn->extents.len, &pos, &e) > 0;) {
 		if (e.kind == EXTENT_REMOVE || e.kind == EXTENT_RESERVE)
@@ -169,8 +173,8 @@ bool repair_is_coming(struct request *r)
 	if (!c)
 		return false;
 	/* That node knows its own blocks only from now on, and the answer to R overwrites that. */
-	if (r->kind->type == MSG_copy_blocks && !r->missing_ms && donor_of_unsynced(v)) {
-		v->repairing.round.asked &= ~source_bit(v, donor_of_unsynced(v));
+	if (r->kind->type == MSG_copy_blocks && !r->missing_ms && donors_of_unsynced(v)) {
+		v->repairing.round.asked &= ~donors_of_unsynced(v);
 		c->attempts.failed_ms = 0;
 	}
 	if (d->undecided.ino ? !is_worth_deciding(r, c, &is_urgent) :
@@ -302,7 +306,7 @@ static int take_block(struct volume *v, const struct damaged_chunk *c, uint64_t 
 	}
 	if (splice_with_own(s, ino, block, len, ours, visible))
 		return transfer_replace_block(s, ino, block, visible, len, ours) ?: 1;
-	/* The former primary had a write that this replica lacks, or the other way round. */
+	/* The donor had a write that this replica lacks, or the other way round. */
 	if (offer.may_replace_unsynced && offer.claimed > CHECKSUM_BAD && len &&
 	    !(c->undecided >> block % CHUNK_BLOCKS & 1) && undecided_may_exist(v) &&
 	    in.stamp.epoch < v->repairing.takeover_epoch)
@@ -376,7 +380,7 @@ static void take_answer(struct volume *v, struct damaged_chunk *c, const struct 
 	struct transfer t = { w->ino, w->first, rep->kinds, rep->sums, rep->data };
 	const struct repair_offer offer = {
 		.is_current = source_is_current(v, e, rep->pos),
-		.may_replace_unsynced = e->node == donor_of_unsynced(v),
+		.may_replace_unsynced = donors_of_unsynced(v) & source_bit(v, e->node),
 	};
 	uint64_t taken = 0;
 	int r;
@@ -486,13 +490,15 @@ void repair_note_config(struct volume *v, const struct config_fs *fs)
 		return;
 	v->repairing.takeover_epoch = fs->epoch;
 	v->repairing.has_recovered = false;
-	v->repairing.predecessor = fs->server == self && fs->epoch == old->epoch + 1 &&
-						   config_fs_in_sync(old, self) ?
-					   old->server :
-					   0;
+	v->repairing.nr_peers = 0;
+	if (fs->server != self || fs->epoch != old->epoch + 1 || !config_fs_in_sync(old, self))
+		return;
+	for (size_t i = 0; i < old->nr_in_sync; i++)
+		if (old->in_sync[i] != self)
+			v->repairing.peers[v->repairing.nr_peers++] = old->in_sync[i];
 }
 
-/* The predecessor lacks what was synced after the takeover. */
+/* The former peers lack what was synced after the takeover. */
 void repair_note_recovery(struct volume *v, uint64_t epoch)
 {
 	v->repairing.has_recovered = epoch == v->repairing.takeover_epoch &&

@@ -162,7 +162,8 @@ struct repairing {
 	struct chunk_id chunk;	/* of the attempt under way */
 	uint64_t blocks;	/* of that chunk, which the round asks for */
 	struct chunk_id unsynced; /* its repair is not durable yet; ino 0: none */
-	uint32_t predecessor;	/* It served until `takeover_epoch`, with this replica in sync; 0: unknown. */
+	uint32_t peers[CONFIG_MEMBERS_MAX]; /* They were in sync with this replica until `takeover_epoch`. */
+	size_t nr_peers;
 	uint64_t takeover_epoch;
 	bool has_recovered;	/* from lost writes, right at that takeover */
 	struct source_round round;

@@ -49,6 +49,8 @@ timeout 1200 "$sim" --seed 672265864
 timeout 1200 "$sim" --seeds "1-$((10 + ${CFS_SIM_SEEDS:-2000} / 20))" --scenario bit-rot-blackout/contents
 # Only a backup with a damaged block keeps a truncation, and the file grows before the repair.
 timeout 1200 "$sim" --seed 901427050
+# The served backup and the former primary have a damaged block, and only the third replica has not.
+timeout 1200 "$sim" --seed 793904653
 # A name is renamed under another number of its directory than it was lent under.
 timeout 1200 "$sim" --seed 756690142
 # A backup has repaired a block and lost the new checksum, and then the other replicas rot.

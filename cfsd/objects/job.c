@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "cfsd/core/pace.h"
-#include "cfsd/objects/sweep.h"
 #include "cfsd/replica/repair.h"
 #include "cfsd/replica/sync.h"
 #include "cfsd/volume/commit.h"
@@ -55,7 +54,7 @@ static void call_done(void *ctx, int status, struct wire_blob result)
 
 	c->status = result.len ? wire_put_bytes(&c->result, result.p, result.len) : status;
 	if (c->puts_on_node && status < 0 && status != -ENOSPC)
-		sweep_expect_late_put(c->v);
+		sweep_expect_late_put(&c->v->serving->objects.sweep, volume_now_ms(c->v));
 	job_wake(c->v);
 }
 

@@ -18,8 +18,6 @@
 
 enum {
 	FIRST_MS = 3600000,
-	/* By then, the puts of a former primary and those that were given up have arrived. */
-	LATE_PUT_MS = 180000,
 	RETRY_MS = 600000,
 	DAY_MS = 86400000,
 };
@@ -207,14 +205,6 @@ void sweep_note_visit(struct volume *v, uint32_t place)
 		v->serving->objects.sweep.has_left_shards = true;
 }
 
-void sweep_expect_late_put(struct volume *v)
-{
-	struct sweep *s = &v->serving->objects.sweep;
-
-	s->late_ms = volume_now_ms(v) + LATE_PUT_MS;
-	s->due_ms = MIN(s->due_ms ?: UINT64_MAX, s->late_ms);
-}
-
 /* The next sweep can delete the shards that were skipped. */
 static bool have_slots_returned(const struct config *c, struct sweep *s)
 {
@@ -236,7 +226,7 @@ void sweep_tick(struct volume *v)
 	struct sweep *s = &v->serving->objects.sweep;
 
 	if (!s->due_ms && job_settings(v)->storage[STORAGE_CODE])
-		sweep_expect_late_put(v);
+		sweep_expect_late_put(s, now);
 	s->due_ms = s->due_ms ?: now + FIRST_MS;
 	if (have_slots_returned(v->svc->config, s))
 		s->due_ms = now;

@@ -11,8 +11,6 @@
 void sweep_tick(struct volume *v);
 /* Before and after a listing or deletion at PLACE. A stripe set skips the nodes that are down. */
 void sweep_note_visit(struct volume *v, uint32_t place);
-/* A put was given up, and may still arrive after its object's deletion. */
-void sweep_expect_late_put(struct volume *v);
 void sweep_release(struct object_service *s);
 
 #endif

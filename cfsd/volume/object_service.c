@@ -115,3 +115,11 @@ bool shard_fill_is_unchecked(const struct volume *v)
 	       !v->serving->objects.fill.is_checked &&
 	       !witness_is_continuous(store_witness(v->store));
 }
+
+void sweep_expect_late_put(struct sweep *s, uint64_t now_ms)
+{
+	enum { LATE_PUT_MS = 180000 };
+
+	s->late_ms = now_ms + LATE_PUT_MS;
+	s->due_ms = MIN(s->due_ms ?: UINT64_MAX, s->late_ms);
+}

@@ -276,5 +276,7 @@ bool repacker_note(struct repacker *p, const struct catalog_entry *entry);
 int shard_fill_await(struct shard_fill *f, uint64_t *ticket, uint64_t now_ms);
 /* Is V a shard volume that may be an old image, and that no pass has compared with its set? */
 bool shard_fill_is_unchecked(const struct volume *v);
+/* A put that was given up, or one of a former primary, may arrive after its object's deletion. */
+void sweep_expect_late_put(struct sweep *s, uint64_t now_ms);
 
 #endif

@@ -39,9 +39,7 @@ struct home_link *home_link_new(const char *state_dir, const struct wire_origin 
 void home_link_free(struct home_link *l);
 /* A home_call whose CTX is a struct home_link. Once home was waited for in vain, it fails at once until that is back. */
 int home_link_call(void *ctx, enum msg_type type, const void *req, struct wire_reader *ret_data);
-/* Looks after the connection until FD can be read. */
-void home_link_wait(struct home_link *l, int fd);
-/* The same for at most MAX_MS; it may return earlier. */
+/* Looks after the connection until FD can be read, for at most MAX_MS; it may return earlier. */
 void home_link_wait_for(struct home_link *l, int fd, int max_ms);
 /* Home is known to be away: calls fail at once until it is back. */
 void home_link_give_up(struct home_link *l);

@@ -143,17 +143,6 @@ int home_link_call(void *ctx, enum msg_type type, const void *req, struct wire_r
 	return l->status;
 }
 
-void home_link_wait(struct home_link *l, int fd)
-{
-	struct pollfd p[] = { { .fd = fd, .events = POLLIN }, { .fd = uv_backend_fd(&l->loop), .events = POLLIN } };
-
-	do {
-		int timeout_ms = uv_run(&l->loop, UV_RUN_NOWAIT) ? uv_backend_timeout(&l->loop) : -1;
-
-		poll(p, 2, timeout_ms);
-	} while (!p[0].revents);
-}
-
 void home_link_wait_for(struct home_link *l, int fd, int max_ms)
 {
 	struct pollfd p[] = { { .fd = fd, .events = POLLIN }, { .fd = uv_backend_fd(&l->loop), .events = POLLIN } };

@@ -17,8 +17,9 @@ enum home_lock_flags {
 struct home_lock;
 
 /*
- * Takes a lock below ROOT with the caller's rights, without waiting. Asking again is harmless, and
- * moves the lock to a file that has replaced the first. 0, -EAGAIN if it is taken, or -errno.
+ * Takes a lock below ROOT with the caller's rights, without waiting. Asking again moves the lock to
+ * a file that has replaced the first, or makes it shared or narrower. 0, -EAGAIN if a process of
+ * this node has it, -EBUSY if it may be a moved job's, or -errno.
  */
 int home_locks_take(struct home_lock **list, int root, const struct msg_home_lock_range_req *req);
 void home_locks_drop(struct home_lock **list, uint32_t id);

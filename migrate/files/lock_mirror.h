@@ -4,7 +4,12 @@
  * and FIFOs in data directories (homefs.h), and those in /dev/shm and in system directories.
  *
  * Nothing can intercept them. So cfs-home polls the job's descriptors, and the home node takes the
- * same locks on its own files (home_locks.h). The job has its lock before home is asked.
+ * same locks on its own files (home_locks.h).
+ *
+ * A poll comes too late for a lock that another process wants. So when the job opens such a file
+ * (lock_opens.h), the mirror *reserves* its lock at home for a moment. While home refuses, the
+ * mirror itself holds the lock in the job's kernel, as a *shadow* of the holder at home. If a poll
+ * finds two holders nevertheless, the mirror kills the job.
  */
 #ifndef CFS_MIGRATE_LOCK_MIRROR_H
 #define CFS_MIGRATE_LOCK_MIRROR_H
@@ -35,7 +40,7 @@ bool mirror_has_warned(const struct mirror_check *check, uint64_t ino);
 
 /*
  * Runs until JOB, the job's cfs-job, has ended. HOMEFS is the device of its data directories.
- * ANSWER is -1, or a pipe that gets a byte if home takes all the locks that the job has now.
+ * ANSWER gets a byte if home takes all the locks that the job has now.
  * Returns 0 or -errno, and 0 at once if the job has a mirror already.
  */
 int lock_mirror_serve(pid_t job, uint64_t homefs, int layers, struct home_link *link,

@@ -77,7 +77,7 @@ while open(f"/proc/{child}/syscall").read().split()[2:3] != [hex(fcntl.F_SETLKW)
 gives 'lock_byte(1)' EDEADLOCK
 gives 'fcntl.lockf(f, fcntl.LOCK_UN), os.waitpid(child, 0)[1], os.close(has_locked), os.close(tells)' '(None, 0, None, None)'
 
-step "a lock on a directory is repeated at home, and a conflict is reported"
+step "a lock on a directory is repeated at home"
 is_locked() { ! on node1 flock -n "$1" true; }
 does 'd = os.open("/var/log/work", os.O_RDONLY); fcntl.flock(d, fcntl.LOCK_EX)'
 eventually 30 "the directory is locked at home" is_locked /var/log/work
@@ -87,16 +87,11 @@ has_new_mirror() { on node3 pgrep -f '^cfs-home .* locks ' | grep -qvx "$mirror"
 eventually 30 "the program that repeats the lock runs again" has_new_mirror
 eventually 30 "the directory is locked at home again" is_locked /var/log/work
 does 'os.close(d)'
-on node1 sh -c 'exec 5</var/log/work; flock -w 30 5 && setsid -f sleep 6001 </dev/null >/dev/null 2>&1'
-does 'os.dup2(os.open("/tmp/errors", os.O_WRONLY | os.O_CREAT), 2)
-d = os.open("/var/log/work", os.O_RDONLY); fcntl.flock(d, fcntl.LOCK_EX)'
-eventually 30 "the user is told" on node1 grep -q "lock on /var/log/work does not exclude" /tmp/errors
+does 'os.dup2(os.open("/tmp/errors", os.O_WRONLY | os.O_CREAT), 2)'
 does 'many = [os.mkdir(f"/tmp/many{i}") or os.open(f"/tmp/many{i}", os.O_RDONLY) for i in range(33)]
 for fd in many: fcntl.flock(fd, fcntl.LOCK_EX)'
 eventually 30 "the user is told of too many" on node1 grep -q "lock on /tmp/many.* only 32 such locks" /tmp/errors
 does 'for fd in many: os.close(fd)'
-does 'os.close(d)'
-on node1 pkill -fx 'sleep 6001'
 
 step "back at home it has the real files, locks and inotify"
 does 'save("/dev/shm/made", "away")'

@@ -79,19 +79,13 @@ lab kill node3
 lab start node3
 job=${earlier[0]} pid=${earlier[1]} n=${earlier[2]}
 
-step "locks in a system directory and in /dev/shm"
-for node in node1 node2; do on $node sh -c 'install -m 666 /dev/null /run/free.lock; install -d -m 777 /run/app'; done
-spawn sh -c 'exec 8>/run/app/lock 9>/dev/shm/lock; flock 8; flock 9; touch locked; exec sleep 1000'
-eventually 30 "a process at home has its locks" on node1 test -e /tmp/locked
-does 'locks = [open(name, "w") for name in ("/run/free.lock", "/run/app/lock", "/dev/shm/lock")]
-for f in locks: fcntl.flock(f, fcntl.LOCK_EX)'
-for file in /run/app/lock /dev/shm/lock; do
-	eventually 30 "the job is told of $file" is_warned "the lock on $file does not exclude"
-done
-must_fail "" on node1 flock -n /run/free.lock true
+step "home takes a lock in a system directory"
+for node in node1 node2; do on $node install -m 666 /dev/null /run/free.lock; done
+does 'lock = open("/run/free.lock", "w"); fcntl.flock(lock, fcntl.LOCK_EX)'
+eventually 30 "home has the lock" on node1 sh -c '! flock -n /run/free.lock true'
 stop_driven
 
-step "record locks there cover the same bytes at home, and keep the job away"
+step "record locks in /dev/shm cover the same bytes at home, and keep the job away"
 locked_bytes_are()
 {
 	[[ $(on node1 python3 -c 'import os

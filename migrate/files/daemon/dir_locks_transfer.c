@@ -3,9 +3,11 @@
  * Carries a shared flock(2) on a directory in a data directory. Each node's kernel keeps such a
  * lock to itself, and cfs-home repeats it at home (lock_mirror.h). So the target starts that mirror
  * before it votes, and home holds the lock for the copy before the original lets go of it.
- * The source's part is in locks_transfer.c.
+ * The source's part is in locks_transfer.c. A copy without such a lock needs the mirror as early,
+ * because it may take one as soon as it runs.
  */
 #include <poll.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
@@ -43,7 +45,8 @@ static void mirrored(uv_work_t *work, int status)
 	_cleanup_free_ struct takeover *o = work->data;
 
 	close(o->answer);
-	if (status || !o->has_locks)
+	if ((status || !o->has_locks) &&
+	    !access(PATH_JOIN(o->t->images_path, DIR_LOCKS_IMAGE), F_OK))
 		target_fail(o->t, FAILURE);
 	target_stage_release(o->t);
 }
@@ -53,12 +56,11 @@ static void take_over(struct target *t)
 {
 	_cleanup_free_ struct takeover *o = NULL;
 
-	if (!t->guest || t->guest->layers < 0 || !homefs_has(t->guest->layers, HOMEFS_DIRS) ||
-	    access(PATH_JOIN(t->images_path, DIR_LOCKS_IMAGE), F_OK) < 0)
+	if (!t->guest || t->guest->layers < 0 || !homefs_has(t->guest->layers, HOMEFS_DIRS))
 		return;
 	o = calloc(1, sizeof(*o));
 	if (!o || (o->answer = guest_mirror_locks_early(t->guest)) < 0) {
-		target_fail(t, FAILURE);
+		target_fail(t, "cannot start cfs-home: %s", strerror(o ? -o->answer : ENOMEM));
 		return;
 	}
 	o->t = t;

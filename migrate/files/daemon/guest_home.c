@@ -111,18 +111,26 @@ static void mirror_ended(void *ctx, int status, const char *said)
 		g->lacks_mirror = true;
 }
 
-void guest_mirror_locks(struct guest *g)
+/* ANSWER is as for lock_mirror_serve(), or -1. */
+static int start_mirror(const struct guest *g, int answer)
 {
-	struct mirror_owner *owner = has_home(g) && !g->went_to ? malloc(sizeof(*owner)) : NULL;
-	int r = owner || !has_home(g) || g->went_to ? 0 : -ENOMEM;
+	struct mirror_owner *owner = malloc(sizeof(*owner));
+	int r;
 
-	if (owner) {
-		owner->svc = g->svc;
-		memcpy(owner->job, g->job.id, sizeof(owner->job));
-		r = spawn(g, "locks", -1, mirror_ended, owner);
-	}
+	if (!owner)
+		return -ENOMEM;
+	owner->svc = g->svc;
+	memcpy(owner->job, g->job.id, sizeof(owner->job));
+	r = spawn(g, "locks", answer, mirror_ended, owner);
 	if (r)
 		free(owner);
+	return r;
+}
+
+void guest_mirror_locks(struct guest *g)
+{
+	const int r = has_home(g) && !g->went_to ? start_mirror(g, -1) : 0;
+
 	if (r && !g->lacks_mirror)
 		log_warn("migrate", "the locks of job %s do not yet apply on its home node: cannot start cfs-home: %s", g->job.id, strerror(-r));
 	g->lacks_mirror = r;
@@ -134,7 +142,7 @@ int guest_mirror_locks_early(const struct guest *g)
 
 	if (pipe2(ends, O_CLOEXEC) < 0)
 		return -errno;
-	r = spawn(g, "early-locks", ends[1], NULL, NULL);
+	r = start_mirror(g, ends[1]);
 	close(ends[1]);
 	if (r)
 		close(ends[0]);

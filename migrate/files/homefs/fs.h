@@ -163,6 +163,7 @@ struct homefs {
 	unsigned ticks;
 	unsigned poll_from; /* the open file that is polled next */
 	struct lock_waiter *waiters;
+	struct dir_open *dir_opens;
 	struct seek *seeks; /* see holes.c */
 	struct clean_pages clean;
 	struct write_back trim;
@@ -318,6 +319,12 @@ bool copies_step(struct homefs *fs);
 /* Reads and writes HOMEFS_WANTED. */
 void copies_load_wanted(struct homefs *fs);
 int copies_store_wanted(struct homefs *fs);
+
+/* ---- dir_opens.c ---- */
+
+/* Answers the open of the directory N with success, at once or from dir_opens_resume(). */
+void dir_opens_reply(fuse_req_t req, const struct node *n, const struct fuse_file_info *fi);
+void dir_opens_resume(struct homefs *fs);
 
 /* ---- offline.c ---- */
 

@@ -9,7 +9,7 @@
  * JOB is the pid of the job's cfs-job, and FIRST that of its first process in there. The verbs:
  *
  *   files    serves home's data directories on the FUSE mount at descriptor 4
- *   locks    repeats at home the locks that the kernel keeps to itself
+ *   locks    repeats at home the locks that the kernel keeps to itself; descriptor 4 gets its answer
  *   end      gives back the job's copies; what its user should know is written to descriptor 4
  *
  * Two verbs run at home, with the store of tmp_files.h at descriptor 3:
@@ -198,7 +198,7 @@ int main(int argc, char **argv)
 							&base.origin, link });
 	else if (!r)
 		r = lock_mirror_serve(atoi(argv[4]), homefs_device(atoi(argv[4])), LAYERS_FD, link,
-				      &unshared_checks, !strcmp(argv[3], "locks") ? -1 : OTHER_FD);
+				      &unshared_checks, OTHER_FD);
 	if (r)
 		log_error("home", "%s: %s", argv[3], strerror(-r));
 	home_link_free(link);

@@ -390,7 +390,7 @@ static void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 	if (r)
 		reply_error(req, -r);
 	else
-		fuse_reply_open(req, fi);
+		dir_opens_reply(req, n, fi);
 }
 
 /* The offsets are home's own, so a listing continues after a move. */

@@ -219,12 +219,13 @@ static int work(struct homefs *fs, uint64_t *tick_ms)
 		watching_work(fs);
 	waiting_resume(fs);
 	holes_resume(fs);
+	dir_opens_resume(fs);
 	sleep_ms = watching_work(fs);
 	if (copies_step(fs))
 		return 0;
 	if (fs->copied_req)
 		fuse_reply_ioctl(TAKE_PTR(fs->copied_req), 0, NULL, 0);
-	if ((fs->seeks || writes_back) && !home_is_awaited(fs))
+	if (fs->dir_opens || ((fs->seeks || writes_back) && !home_is_awaited(fs)))
 		return WRITE_BACK_POLL_MS;
 	if (fs->is_restoring)
 		return RESTORE_POLL_MS;

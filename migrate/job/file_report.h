@@ -52,6 +52,7 @@ enum {
 	REPORT_OPENED =
 		1 << 14, /* a file of the cluster, for writing; or a rename has replaced it */
 	REPORT_APPENDS = 1 << 15, /* It was opened or created with O_APPEND. */
+	REPORT_FOREIGN = 1 << 24, /* Another program has written a file that the job has written. */
 };
 
 struct file_report {

@@ -194,6 +194,16 @@ static void report_srun(struct job_written *w, const struct fanotify_event_metad
 						(uint64_t)(group > 0 ? group : e->pid), "" });
 }
 
+/* Other programs use other mounts, so only a mark on the inode reports them. */
+static void watch_other_writers(const struct job_written *w, int fd)
+{
+	struct statx st;
+
+	if (exists(fd, &st) && makedev(st.stx_dev_major, st.stx_dev_minor) != w->cluster_dev)
+		fanotify_mark(w->contents, FAN_MARK_ADD | FAN_MARK_EVICTABLE, FAN_CLOSE_WRITE, fd,
+			      NULL);
+}
+
 /* The pid is that of our namespace, also of a process that has ended, and 0 for all others. */
 static void take_event(struct job_written *w, int group, char *event)
 {
@@ -208,6 +218,10 @@ static void take_event(struct job_written *w, int group, char *event)
 		report_srun(w, &e);
 	if (e.pid > 1 && e.fd >= 0 && e.mask & FAN_CLOSE)
 		report_event(w, 0, e.mask, e.fd, NULL);
+	if (w->reports && e.pid > 1 && e.mask & FAN_CLOSE_WRITE)
+		watch_other_writers(w, e.fd);
+	if (!e.pid && e.mask & FAN_CLOSE_WRITE)
+		report_event(w, REPORT_FOREIGN, 0, e.fd, NULL);
 	if (e.mask & FAN_Q_OVERFLOW && group == w->contents)
 		w->error = -EOVERFLOW;
 	else if (e.pid > 1 && e.mask & FAN_CLOSE_WRITE)
@@ -342,8 +356,10 @@ static int watch_mounts(struct job_written *w)
 			watch_names(w, e);
 		else if (errno == ENOSPC || errno == ENOMEM)
 			r = -errno;
-		if (!r && w->reports && mounts_is_files(e->type, e->source))
+		if (!r && w->reports && mounts_is_files(e->type, e->source)) {
+			w->cluster_dev = e->dev;
 			r = job_names_watch(&w->cluster, e->dir);
+		}
 	}
 	qsort(w->filesystems, w->nr_filesystems, sizeof(*w->filesystems), innermost_first);
 	return r;
@@ -374,7 +390,9 @@ static int open_group(int *group, unsigned flags)
 
 static int open_contents(struct job_written *w)
 {
-	return open_group(&w->contents, w->reports ? FAN_CLASS_CONTENT | FAN_UNLIMITED_QUEUE : 0);
+	const unsigned flags = FAN_CLASS_CONTENT | FAN_UNLIMITED_QUEUE | FAN_UNLIMITED_MARKS;
+
+	return open_group(&w->contents, w->reports ? flags : 0);
 }
 
 /* A user could otherwise make other users' opens of any file depend on this process. */

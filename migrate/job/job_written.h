@@ -21,6 +21,7 @@ enum { WRITTEN_FILES_MAX = 256, WRITTEN_FILESYSTEMS_MAX = 64, WRITTEN_OPENS_MAX 
 struct job_written {
 	int contents, names; /* fanotify groups; -1: none */
 	struct job_names cluster; /* only with `reports` */
+	dev_t cluster_dev; /* of one of its mounts */
 	int error; /* -errno: the list is incomplete */
 	struct wire_writer *reports; /* NULL: nobody wants any */
 	bool has_lost_reports;

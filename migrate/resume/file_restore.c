@@ -29,7 +29,7 @@ struct restoring {
 	struct file_watch *watch;
 	const struct file_restore_conf *conf;
 	const char *checkpoint;
-	struct file_table saved, journal;
+	struct file_table saved, journal, later;
 	struct wire_writer substitutes;
 	bool is_trial; /* It only looks for a reason to stop. */
 	const char *path; /* at hand */
@@ -353,12 +353,13 @@ static int claim(struct restoring *s, const struct job_file *f)
 	return 0;
 }
 
-/* Was the job at rest when NOW changed? The batch script does not count. */
+/* Was the job at rest when NOW changed, or was another writer seen? The batch script is none. */
 static bool is_changed_by_others(const struct restoring *s, const struct job_file *f,
 				 const struct wire_pfile *now)
 {
 	return now->mode && !job_file_is_from_script(now, s->conf->script_began_ns) &&
 	       ((s->conf->ended_cleanly && is_same_inode(&f->saved, now)) ||
+		file_table_find(&s->later, f->path) ||
 		nsec_to_timespec(now->ctime).tv_sec > s->watch->dir->last_write);
 }
 
@@ -509,6 +510,7 @@ static int restore_all(struct restoring *s)
 	if (!access(PATH_JOIN(s->checkpoint, FILE_REPORT_LOCAL), F_OK)) {
 		/* A crash can cut off its last row. */
 		file_table_load(&s->journal, s->watch->dir->path, s->watch->journal);
+		file_table_load(&s->later, s->checkpoint, LATER_LIST);
 		file_table_sort(&s->journal, true);
 		file_table_sort(&s->saved, true);
 		r = for_each(s, &s->journal, 0, remove_outdated) ?:
@@ -575,6 +577,7 @@ bool file_restore(struct file_watch *w, const char *checkpoint,
 	explain(&s, r == STOPPED ? 0 : r);
 	wire_writer_release(&s.substitutes);
 	file_table_release(&s.journal);
+	file_table_release(&s.later);
 	file_table_release(&s.saved);
 	return !r;
 }

@@ -174,6 +174,13 @@ static void take_from_mount(struct file_watch *w, const struct file_report *r)
 		take_cluster_name(w, &(struct file_report){ flags, r->id, r->path });
 }
 
+/* The cluster's files record their authors themselves. */
+static void take_foreign(struct file_watch *w, const struct file_report *r)
+{
+	if (job_file_is_local(r->path))
+		later_log_note(&w->later, r);
+}
+
 static void take_name(struct file_watch *w, const struct file_report *r)
 {
 	struct job_file *f = file_table_find(&w->used, r->path);
@@ -233,6 +240,8 @@ static void take_report(struct file_watch *w, const struct file_report *r)
 		w->error = file_table_add(&w->unwatched_mounts, r->path) ? w->error : -ENOMEM;
 	else if (*r->path != '/' || path_is_within(r->path, w->dir->path) || is_of_criu(r->path))
 		return;
+	else if (r->flags & REPORT_FOREIGN)
+		take_foreign(w, r);
 	else if (r->flags & (REPORT_BY_MOUNT | REPORT_OPENED))
 		take_from_mount(w, r);
 	else if (r->flags & (REPORT_READ | REPORT_WRITTEN | REPORT_HELD))

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The list, in a checkpoint, of the cluster's files that the job has begun to change since. It has
- * one row of file_table.h for each name.
+ * The list, in a checkpoint, of the cluster's files that the job has begun to change since, and of
+ * its local files that other programs have written. It has one row of file_table.h for each name.
  */
 #ifndef CFS_MIGRATE_RESUME_LATER_LOG_H
 #define CFS_MIGRATE_RESUME_LATER_LOG_H

@@ -122,7 +122,8 @@ static struct change judge(const struct undoing *u, const struct job_file *row)
 	const struct job_file *then = file_table_find(u->saved, row->path);
 	struct private_version v;
 
-	if (path_is_cache(row->path) || (then && then->flags & REPORT_HELD_WRITABLE) ||
+	if (row->flags & REPORT_FOREIGN || path_is_cache(row->path) ||
+	    (then && then->flags & REPORT_HELD_WRITABLE) ||
 	    (u->conf->excluded && path_is_within(row->path, u->conf->excluded)))
 		return (struct change){ UNDO_NOTHING };
 	if (job_file_stat(row->path, &v))
@@ -165,7 +166,9 @@ static int undo(struct undoing *u, const struct job_file *row, const struct chan
 	if (c->undo == UNDO_REMOVE)
 		return remove_name(u, row->path);
 	if (c->undo == UNDO_NOTHING)
-		return row->saved.mode ? job_file_put(&u->bases, row) : 0;
+		return row->saved.mode || row->flags & REPORT_FOREIGN ?
+			       job_file_put(&u->bases, row) :
+			       0;
 	file = open(row->path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC,
 		    cuts ? 0600 : then->saved.mode & 0777);
 	r = file < 0 ? -errno : reset_keep(&u->keeper, row->path, file, cuts ? c->base.size : 0);

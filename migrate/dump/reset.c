@@ -31,6 +31,16 @@ uint32_t reset_load_author(const char *dir)
 		       get_le32(bytes);
 }
 
+uint64_t reset_load_date(const char *dir)
+{
+	_cleanup_free_ char *bytes = NULL;
+	size_t len;
+
+	return file_load(dir, RESET_AUTHOR_IMAGE, 64, &bytes, &len) || len < RESET_AUTHOR_LEN ?
+		       UINT64_MAX :
+		       get_le64(bytes + sizeof(uint32_t));
+}
+
 static bool load(int file, struct authorship *ret_a)
 {
 	uint8_t bytes[AUTHORSHIP_LEN] = { 0 };
@@ -95,6 +105,15 @@ bool reset_job_has_written(int file, const struct reset_point *then)
 
 	return then->author != AUTHOR_NONE && load(file, &a) && a.author == then->author &&
 	       a.mtime > then->mtime;
+}
+
+/* The record does not tell an append to an empty file from a rewrite. */
+bool reset_job_has_appended(int file, uint32_t author, uint64_t since_ns)
+{
+	struct authorship a;
+
+	return load(file, &a) && a.author == author && a.mtime > since_ns &&
+	       a.rewritten <= since_ns && (a.old_size || a.began <= since_ns);
 }
 
 /* ---- who has renamed ---- */

@@ -12,8 +12,9 @@
 #include "migrate/process/rights.h"
 #include "wire/message.h"
 
-/* Among the images: the job's author, as le32. */
+/* Among the images: the job's author as le32, and a date at which it stood still as le64. */
 #define RESET_AUTHOR_IMAGE "author.img"
+enum { RESET_AUTHOR_LEN = 12 };
 
 /* The byte of each saved file in `kept` of job_load. */
 enum {
@@ -75,12 +76,17 @@ enum reset_action reset_decide(const struct reset_case *c);
 
 /* AUTHOR_NONE if the images in DIR have none. */
 uint32_t reset_load_author(const char *dir);
+/* UINT64_MAX likewise. */
+uint64_t reset_load_date(const char *dir);
 /* What has happened to FILE since THEN? RET_BASE is the file without the job's appends. */
 enum reset_history reset_examine(int file, const struct reset_point *then,
 				 struct reset_point *ret_base);
 
 /* Has the job's author certainly changed FILE since THEN? */
 bool reset_job_has_written(int file, const struct reset_point *then);
+
+/* Has AUTHOR appended to FILE since the date SINCE_NS, and kept what that had then? */
+bool reset_job_has_appended(int file, uint32_t author, uint64_t since_ns);
 
 /* Has the job's AUTHOR renamed or unlinked FILE since that had this CTIME? */
 bool reset_job_has_renamed(int file, uint32_t author, uint64_t ctime);

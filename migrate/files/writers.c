@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -15,6 +16,7 @@
 #include <sys/fanotify.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <sys/xattr.h>
 
 #include "cluster/local/authors.h"
@@ -29,10 +31,15 @@
 #include "migrate/process/held.h"
 #include "migrate/process/tree.h"
 
-/* A struct authorship. Its mtime is 0 while the watch lasts, and old_size is the size at its end.
+/*
+ * A struct authorship. Its mtime is 0 while the watch lasts. At its end, old_size gets the size,
+ * and `rewritten` the result of undated_sum().
  */
 #define RECORD "trusted.cfs.writers"
-/* Has a file for each author. That is empty until the job has ended, and then has the date. */
+/*
+ * Has a file for each author. That is empty until the job has ended, and then has the date. It
+ * lists a struct ending for each file, and an empty one.
+ */
 #define ENDS_DIR "/run/cfs/ends"
 #define EVENTS (FAN_OPEN | FAN_CLOSE_WRITE)
 
@@ -43,7 +50,13 @@ struct watched {
 	bool is_over;
 };
 
+struct ending {
+	uint64_t ino, mtime;
+};
+
 struct watch {
+	const char *paths;
+	size_t len;
 	int group;
 	uint32_t author;
 	pid_t first, daemon; /* The daemon opens the files for a job that is away. */
@@ -90,6 +103,18 @@ static int open_end(uint32_t author, int flags)
 
 	snprintf(path, sizeof(path), ENDS_DIR "/%x", author);
 	return open(path, flags | O_CLOEXEC, 0600);
+}
+
+/* On tmpfs, a store into a mapping can leave the dates alone. 0 for other files. */
+static uint64_t undated_sum(int file, uint64_t size)
+{
+	struct statfs fs;
+	uint64_t sum;
+
+	return fstatfs(file, &fs) || fs.f_type != TMPFS_MAGIC ||
+			       private_read(file, size, NULL, NULL, &sum) ?
+		       0 :
+		       sum;
 }
 
 /* ---- watching ---- */
@@ -150,6 +175,7 @@ static void finish_if_closed(struct watch *w, struct watched *f, int file, const
 			return;
 	a.mtime = nsec_of(st->st_mtim);
 	a.old_size = (uint64_t)st->st_size;
+	a.rewritten = undated_sum(file, a.old_size);
 	if (a.author == w->author)
 		store(file, &a);
 	end_watch(w, f, file);
@@ -185,6 +211,22 @@ static void take_events(struct watch *w)
 		take_event(w, &e);
 }
 
+static bool note_end(const struct watch *w, int end)
+{
+	_cleanup_close_ int root = private_root(getpid());
+	FILE *list = fdopen(end, "w");
+	struct private_version v;
+
+	if (!list)
+		return false;
+	for (const char *path = w->paths; path < w->paths + w->len; path += strlen(path) + 1)
+		if (!private_look(root, path, &v))
+			fwrite(&(struct ending){ v.f.ino, v.f.mtime }, sizeof(struct ending), 1,
+			       list);
+	fwrite(&(struct ending){ 0 }, sizeof(struct ending), 1, list);
+	return !fclose(list);
+}
+
 /* END is the job's file in ENDS_DIR, and PIDFD that of its first process; or both are -1. */
 static void serve(struct watch *w, int end, int pidfd)
 {
@@ -197,7 +239,7 @@ static void serve(struct watch *w, int end, int pidfd)
 	while ((w->nr_over < w->nr || p[1].fd >= 0) && poll(p, ARRAY_LEN(p), -1) >= 0) {
 		if (p[1].revents) {
 			p[1].fd = -1;
-			if (write(end, "\n", 1) < 0 || close(end))
+			if (!note_end(w, end))
 				return;
 		}
 		take_events(w);
@@ -224,7 +266,7 @@ static int add_file(struct watch *w, int root, const char *path)
 int writers_watch(uint32_t author, pid_t first, const char *paths, size_t len)
 {
 	_cleanup_close_ int root = private_root(getpid()), end = -1, pidfd = -1;
-	struct watch w = { .author = author, .first = first, .daemon = getppid() };
+	struct watch w = { paths, len, .author = author, .first = first, .daemon = getppid() };
 	pid_t child;
 	int r = 0;
 
@@ -238,7 +280,7 @@ int writers_watch(uint32_t author, pid_t first, const char *paths, size_t len)
 		close(TAKE_FD(end));
 	w.group = fanotify_init(FAN_CLASS_NOTIF | FAN_NONBLOCK | FAN_CLOEXEC | FAN_UNLIMITED_QUEUE,
 				O_RDONLY | O_LARGEFILE | O_NONBLOCK | O_CLOEXEC);
-	for (const char *path = paths; !r && path < paths + len; path += strlen(path) + 1)
+	for (const char *path = paths; !r && path < paths + len && *path; path += strlen(path) + 1)
 		r = add_file(&w, root, path);
 	child = r ? 1 : fork();
 	if (!child)
@@ -275,6 +317,17 @@ uint64_t writers_job_end(uint32_t author, uint64_t saved_ns)
 	return !fstat(end, &st) && st.st_size ? nsec_of(st.st_mtim) : UINT64_MAX;
 }
 
+bool writers_changed_before_end(uint32_t author, const struct wire_pfile *saved)
+{
+	_cleanup_close_ int end = open_end(author, O_RDONLY);
+	struct ending e;
+
+	while (read(end, &e, sizeof(e)) == sizeof(e))
+		if (e.ino == saved->ino)
+			return e.mtime != saved->mtime;
+	return false;
+}
+
 enum writers writers_of(int file, uint32_t author, uint64_t end_ns, const struct wire_pfile *saved,
 			const struct wire_pfile *now)
 {
@@ -291,7 +344,7 @@ enum writers writers_of(int file, uint32_t author, uint64_t end_ns, const struct
 		return a.began < boot_ns() && now->ctime < boot_ns() ? WRITERS_JOB :
 								       WRITERS_UNKNOWN;
 	if (a.mtime == now->mtime && a.old_size == now->size)
-		return WRITERS_JOB;
+		return a.rewritten == undated_sum(file, now->size) ? WRITERS_JOB : WRITERS_UNKNOWN;
 	return a.mtime == saved->mtime && a.old_size == saved->size && now->ctime > end_ns ?
 		       WRITERS_OTHERS :
 		       WRITERS_UNKNOWN;

@@ -9,10 +9,12 @@
 
 #include "migrate/files/private.h"
 
+enum { WRITERS_PATHS_MAX = 256 << 10 }; /* bytes, beyond which closed files are left out */
+
 /*
  * Watches the files PATHS, which each end in a zero byte, in a child, and returns when that has
  * begun. FIRST is the first process of the job AUTHOR, or 0 if its end cannot be seen from here.
- * 0 or -errno.
+ * For the paths behind an empty one, it only notes the dates at that end. 0 or -errno.
  */
 int writers_watch(uint32_t author, pid_t first, const char *paths, size_t len);
 
@@ -22,6 +24,9 @@ void writers_note_change(int file, uint32_t author);
 /* When did the job, which was saved at SAVED_NS with this node's files, end? UINT64_MAX: unknown.
  */
 uint64_t writers_job_end(uint32_t author, uint64_t saved_ns);
+
+/* Had the closed file SAVED another date when that job ended? */
+bool writers_changed_before_end(uint32_t author, const struct wire_pfile *saved);
 
 enum writers { WRITERS_UNKNOWN, WRITERS_JOB, WRITERS_OTHERS };
 

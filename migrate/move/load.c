@@ -32,6 +32,7 @@
 #include "migrate/files/author.h"
 #include "migrate/move/cpu_check.h"
 #include "migrate/dump/former_groups.h"
+#include "migrate/move/load_closed.h"
 #include "migrate/move/load_local.h"
 #include "migrate/move/substitutes.h"
 #include "migrate/plan/files.h"
@@ -392,6 +393,27 @@ static int reset_files(struct load *l, const struct messages *copies, int root, 
 	return r;
 }
 
+static int check_closed_files(struct load *l, const struct messages *copies)
+{
+	__attribute__((cleanup(wire_writer_release))) struct wire_writer open = { 0 };
+	struct wire_reader rd = { (uint8_t *)copies->buf, (uint8_t *)copies->buf + copies->len };
+	struct msg_move_file_req f;
+	char path[PATH_MAX];
+	struct stat st;
+	int r;
+
+	/* An earlier restart may have made the file again. */
+	while (next_file(l, &rd, &f) > 0) {
+		wire_put_u64(&open, &f.move);
+		if (!lstat(f.path, &st))
+			wire_put_u64(&open, &(uint64_t){ st.st_ino });
+	}
+	r = open.err ?: load_closed_check(&l->written, wire_blob_of(&open), l->dir.nr ? l->dir.head.path : NULL, path);
+	if (r == LOAD_CLOSED_APPENDED)
+		refuse(l, r, "%.600s: the process has appended to this file since the checkpoint, and would do that again: remove those lines, and add --force", path);
+	return r;
+}
+
 /* The job's own changes go with the checkpoint. A supervisor's checkpoints come and go in its directory. */
 static void prepare_keepers(struct load *l)
 {
@@ -458,7 +480,8 @@ static int put_back_files(struct load *l)
 
 	r = r ?: saved_read(&l->saved, "copies", &copies.buf, &copies.len) ?: reset_files(l, &copies, root, true);
 	if (!r && !l->vm.buf)
-		r = take_local_result(l, load_local_judge(&l->local) ?: load_local_put_back(&l->local, &l->restore_request.uses)) ?:
+		r = check_closed_files(l, &copies) ?:
+		    take_local_result(l, load_local_judge(&l->local) ?: load_local_put_back(&l->local, &l->restore_request.uses)) ?:
 		    load_local_pack(&l->local, l->target != l->local.node);
 	if (!r && l->written.author)
 		r = author_give(type, gettid(), l->written.author);

@@ -153,7 +153,10 @@ static enum reset_history history_of(const struct load_local *all, const struct 
 				     int file, const struct wire_pfile *now, uint64_t end_ns)
 {
 	if (!(first->use & USE_WRITES))
-		return now->ctime > end_ns ? HISTORY_OTHERS : HISTORY_MIXED;
+		return now->ctime > end_ns && !writers_changed_before_end(all->cluster->author,
+									  &first->saved->f) ?
+			       HISTORY_OTHERS :
+			       HISTORY_MIXED;
 	if (all->cluster->author == AUTHOR_NONE)
 		return HISTORY_UNKNOWN;
 	switch (writers_of(file, all->cluster->author, end_ns, &first->saved->f, now)) {

@@ -6,6 +6,7 @@
 
 #include "common/bytes.h"
 #include "common/file.h"
+#include "common/nsec.h"
 #include "migrate/dump/reset.h"
 #include "migrate/files/author.h"
 #include "migrate/move/source_state.h"
@@ -38,7 +39,7 @@ static void pack(struct source *s, struct reasons *reasons)
 	const struct state *st = s->transfers.state[TRANSFER_author];
 	uint32_t author = authors_find(st->top);
 	struct proc_stat top;
-	uint8_t bytes[sizeof(author)];
+	uint8_t bytes[RESET_AUTHOR_LEN];
 	int r = 0;
 
 	if (st->fresh && (author < AUTHOR_FIRST || proc_stat_read(st->top, &top) < 0 ||
@@ -49,6 +50,7 @@ static void pack(struct source *s, struct reasons *reasons)
 	if (st->fresh)
 		r = author_give(s->svc->conf.cfs_type, st->top, author);
 	put_le32(bytes, author);
+	put_le64(bytes + sizeof(author), nsec_now());
 	r = r ?: file_replace(s->images_path, RESET_AUTHOR_IMAGE, bytes, sizeof(bytes), 0600);
 	if (r && r != -EOPNOTSUPP)
 		reasons_add(reasons, "unknown: cannot follow the process's changes of files: %s",

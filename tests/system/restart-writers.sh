@@ -147,6 +147,34 @@ user node1 'sleep 0.5; mv /tmp/closed/old /tmp/closed/taken'
 restart
 must_be "the files" "$(lines /tmp/closed/taken), $(lines /tmp/closed/new)" "a, b False"
 
+step "it stops if the job would repeat an append to a closed file"
+scene=repeats
+saved "open:results say:a open:log wait open:results say:b open:log wait" "$go_on"
+must_fail "/cluster/w/repeats/results: the process has appended to this file" restart
+user node1 'sed -i /b/d results'
+restart --force
+must_be "the results" "$(lines results)" "a b"
+
+step "it also stops if that file is local, and another program has written it last"
+scene=local-repeats
+user node1 'mkdir /tmp/repeats'
+saved "open:/tmp/repeats/results say:a open:/tmp/repeats/log wait open:/tmp/repeats/results say:b wait" "$go_on"
+user node1 'sleep 0.5; echo other >>/tmp/repeats/results'
+must_fail "/tmp/repeats/results: this file has changed since the checkpoint" restart
+must_be "the results" "$(lines /tmp/repeats/results)" "a b other"
+
+step "it undoes the job's stores into a mapping on tmpfs, and stops at another program's"
+scene=tmpfs-own
+user node1 'printf 00 | tee /dev/shm/own >/dev/shm/both'
+saved "map:/dev/shm/own wait count wait" "$go_on"
+restart
+must_be "the file" "$(lines /dev/shm/own)" 10
+scene=tmpfs-both
+saved "map:/dev/shm/both wait count wait" "$go_on"
+user node1 'sleep 0.5; python3 ../job.py map:/dev/shm/both count'
+must_fail "/dev/shm/both: this file has changed since the checkpoint" restart
+must_be "the file" "$(lines /dev/shm/both)" 20
+
 step "a checkpoint that succeeds while another program renames a file can be restarted"
 scene=racing
 user node1 'python3 ../job.py open:log.0 say:a wait >/dev/null 2>&1 & job=$!; await "[ -e at.1 ]"
@@ -219,3 +247,9 @@ crashed 'echo a >>/tmp/results; wait_for 1; wait_for 2' 'echo other >>/tmp/resul
 said=$(user node1 'cfs run --resume=$PWD/saved sh job </dev/null' 2>&1)
 [[ $said == *"has undone later changes to /tmp/results"* ]] || fail "the restart says: $said"
 must_be "the copy" "$(lines "${said##* from }/tmp/results")" "a other"
+
+step "it stops if it has seen that other program"
+scene=local-shared
+crashed 'echo a >>/tmp/shared; wait_for 1; echo b >>/tmp/shared; wait_for 2' 'sleep 1; echo other >>/tmp/shared'
+must_fail "the job is stopped, because /tmp/shared has changed" user node1 'cfs run --resume=$PWD/saved sh job </dev/null'
+must_be "the file" "$(lines /tmp/shared)" "a b other"

@@ -20,6 +20,7 @@
 #include "migrate/files/homefs/homefs.h"
 #include "migrate/files/watch/watches.h"
 #include "migrate/files/daemon/dirs.h"
+#include "migrate/files/writers.h"
 #include "migrate/process/held_locks.h"
 #include "migrate/process/rights.h"
 #include "migrate/move/source_state.h"
@@ -513,6 +514,18 @@ static int note_written(void *ctx, const struct held *h)
 	return c->dirs->written.err;
 }
 
+/* The second part of the paths for writers_watch(). */
+static int note_saved(struct choice *c)
+{
+	struct wire_writer *paths = &c->dirs->written;
+
+	wire_put_bytes(paths, "", 1);
+	PRIVATE_FOREACH(c->files, e)
+		if (S_ISREG(e->f.mode) && paths->len < WRITERS_PATHS_MAX)
+			wire_put_bytes(paths, e->f.path, strlen(e->f.path) + 1);
+	return paths->err;
+}
+
 static int pack(struct choice *c)
 {
 	_cleanup_close_ int images = open(c->s->images_path, O_PATH | O_DIRECTORY | O_CLOEXEC);
@@ -533,6 +546,8 @@ static int pack(struct choice *c)
 		c->dirs->has_saved |= S_ISREG(e->f.mode);
 	for (size_t i = 0; i < c->s->tree.nr && !r && c->dirs->has_saved; i++)
 		r = held_all(c->s->tree.procs[i].pid, note_written, c);
+	if (!r && c->dirs->has_saved)
+		r = note_saved(c);
 	if (!r && !c->s->as_copies)
 		r = homefs_store_wanted(images, &c->wanted);
 	return r ? r : write_base(c, images);

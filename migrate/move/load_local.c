@@ -149,14 +149,33 @@ static bool has_saved_start(const struct local_file *first, int file, const stru
 	       sum == private_entry_sum(first->saved);
 }
 
+/* Is F in a working directory of the job, or beside a file that the job writes? */
+static bool is_at_hand(const struct load_local *all, const struct local_file *f)
+{
+	char dir[PATH_MAX], above[PATH_MAX];
+
+	if (!private_parent(f->saved->f.path, dir))
+		return false;
+	FOREACH_FILE(all, used)
+	{
+		const char *path = used->saved->f.path;
+
+		if (used->use & USE_WRITES && private_parent(path, above))
+			path = above;
+		if (used->use & USE_HOLDS && !strcmp(path, dir))
+			return true;
+	}
+	return false;
+}
+
 static enum reset_history history_of(const struct load_local *all, const struct local_file *first,
 				     int file, const struct wire_pfile *now, uint64_t end_ns)
 {
+	if (!(first->use & USE_WRITES) && is_at_hand(all, first) &&
+	    writers_changed_before_end(all->cluster->author, &first->saved->f))
+		return HISTORY_MIXED;
 	if (!(first->use & USE_WRITES))
-		return now->ctime > end_ns && !writers_changed_before_end(all->cluster->author,
-									  &first->saved->f) ?
-			       HISTORY_OTHERS :
-			       HISTORY_MIXED;
+		return now->ctime > end_ns ? HISTORY_OTHERS : HISTORY_MIXED;
 	if (all->cluster->author == AUTHOR_NONE)
 		return HISTORY_UNKNOWN;
 	switch (writers_of(file, all->cluster->author, end_ns, &first->saved->f, now)) {

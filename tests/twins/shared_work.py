@@ -123,6 +123,7 @@ class RenamedLog(OpenLog):
             super().step(i)
         else:
             self.name = self.name.rename(self.directory / f"log.{i}")
+            time.sleep(1)  # CFS refuses a checkpoint during which the file is renamed.
 
     def check(self, other, job):
         names = [path.name for path in self.directory.iterdir()]

@@ -321,9 +321,32 @@ static bool is_taken(int status)
 	return status == -EAGAIN || status == -EBUSY;
 }
 
-static void take(struct mirror *m, struct mirrored *l)
+static void unlock_home(struct mirror *m, const struct mirrored *l)
+{
+	struct wire_reader rd;
+
+	home_link_call(m->link, MSG_home_unlock, &(struct msg_home_unlock_req){ l->id }, &rd);
+}
+
+/* A home node of version 0.4.0 does not narrow a reservation, which then covers L's range too. */
+static int ask_beside_others(struct mirror *m, const struct mirrored *l)
 {
 	const int r = ask_home(m, l);
+
+	if (r != -EAGAIN || l->lock.is_flock)
+		return r;
+	FOREACH_LOCK(m, other) {
+		if (other == l || !other->is_seen || !is_same_kind(other, &l->fd, false))
+			continue;
+		unlock_home(m, other);
+		ask_home(m, other);
+	}
+	return ask_home(m, l);
+}
+
+static void take(struct mirror *m, struct mirrored *l)
+{
+	const int r = ask_beside_others(m, l);
 	const uint64_t now = clock_ns(CLOCK_MONOTONIC);
 
 	if (!r && l->pin < 0 && !held_shares_directory_lock(&l->fd) && l->fd.dev == m->homefs)
@@ -340,13 +363,6 @@ static void take(struct mirror *m, struct mirrored *l)
 		kill_job(m, l);
 	else if (!is_taken(r) && !l->is_reported)
 		report(l, r);
-}
-
-static void unlock_home(struct mirror *m, const struct mirrored *l)
-{
-	struct wire_reader rd;
-
-	home_link_call(m->link, MSG_home_unlock, &(struct msg_home_unlock_req){ l->id }, &rd);
 }
 
 static void drop(struct mirror *m, struct mirrored *l)

@@ -34,8 +34,8 @@ on node1 cfs balance off
 on node1 cfs migrate "$(start_sleeper)" node2
 
 step "a job that sleeps"
-eventually 5 "its descriptors are not read" never_does node2 cfs-home readlinkat,timerfd_settime readlinkat
-eventually 5 "nor searched for inotify" never_does node2 cfs-home readlink,timerfd_settime 'readlink.*/fd/'
+eventually 5 "its descriptors are not read" never_does node2 cfs-home readlinkat,/poll readlinkat
+eventually 5 "nor searched for inotify" never_does node2 cfs-home readlink,/poll 'readlink.*/fd/'
 eventually 5 "its sockets are not listed" never_does node2 cfs-forward sendto,openat 'sendto|sockstat'
 
 step "the ports that its gateway holds"

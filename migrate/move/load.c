@@ -32,7 +32,7 @@
 #include "migrate/files/author.h"
 #include "migrate/move/cpu_check.h"
 #include "migrate/dump/former_groups.h"
-#include "migrate/move/load_closed.h"
+#include "migrate/dump/closed_appends.h"
 #include "migrate/move/load_local.h"
 #include "migrate/move/substitutes.h"
 #include "migrate/plan/files.h"
@@ -402,14 +402,16 @@ static int check_closed_files(struct load *l, const struct messages *copies)
 	struct stat st;
 	int r;
 
+	if (l->written.is_forced || l->written.is_supervised)
+		return 0;
 	/* An earlier restart may have made the file again. */
 	while (next_file(l, &rd, &f) > 0) {
 		wire_put_u64(&open, &f.move);
 		if (!lstat(f.path, &st))
 			wire_put_u64(&open, &(uint64_t){ st.st_ino });
 	}
-	r = open.err ?: load_closed_check(&l->written, wire_blob_of(&open), l->dir.nr ? l->dir.head.path : NULL, path);
-	if (r == LOAD_CLOSED_APPENDED)
+	r = open.err ?: closed_appends_find(l->images_path, wire_blob_of(&open), l->dir.nr ? l->dir.head.path : NULL, path);
+	if (r == CLOSED_APPENDS_FOUND)
 		refuse(l, r, "%.600s: the process has appended to this file since the checkpoint, and would do that again: remove those lines, and add --force", path);
 	return r;
 }

@@ -320,12 +320,6 @@ bool copies_step(struct homefs *fs);
 void copies_load_wanted(struct homefs *fs);
 int copies_store_wanted(struct homefs *fs);
 
-/* ---- dir_opens.c ---- */
-
-/* Answers the open of the directory N with success, at once or from dir_opens_resume(). */
-void dir_opens_reply(fuse_req_t req, const struct node *n, const struct fuse_file_info *fi);
-void dir_opens_resume(struct homefs *fs);
-
 /* ---- offline.c ---- */
 
 void offline_enter(struct homefs *fs);
@@ -395,6 +389,8 @@ void names_add_ops(struct fuse_lowlevel_ops *ops);
 void files_add_ops(struct fuse_lowlevel_ops *ops);
 /* Looks for another name of N beside its old one, as a log has after a rotation. */
 void names_recover(struct homefs *fs, struct node *n);
+/* Answers the opens of directories that the lock mirror has let go on. */
+void names_resume_opens(struct homefs *fs);
 /* Counts a lookup of N. */
 struct fuse_entry_param names_entry(struct node *n);
 /* The fields of a request that creates PATH for the caller of REQ. */

@@ -9,7 +9,7 @@
  * JOB is the pid of the job's cfs-job, and FIRST that of its first process in there. The verbs:
  *
  *   files    serves home's data directories on the FUSE mount at descriptor 4
- *   locks    repeats at home the locks that the kernel keeps to itself; descriptor 4 gets its answer
+ *   locks    repeats at home the locks that the kernel keeps to itself; answers on descriptor 4
  *   end      gives back the job's copies; what its user should know is written to descriptor 4
  *
  * Two verbs run at home, with the store of tmp_files.h at descriptor 3:

@@ -3,14 +3,17 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
+#include <utlist.h>
 
 #include "common/cleanup.h"
 #include "common/nsec.h"
 #include "migrate/files/homefs/fs.h"
 #include "migrate/files/homefs/sockets.h"
 #include "migrate/files/homefs/watching.h"
+#include "migrate/files/lock_opens.h"
 
 #define DIRECTORY_S 1.0
 #define FOR_EVER_S 1e9
@@ -377,6 +380,44 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
 /* ---- directories ---- */
 
 /* cfs-migrated opens a fixed directory for its requests, also while home does not answer. */
+/* It waits for the lock mirror (lock_opens.h). */
+struct dir_open {
+	fuse_req_t req;
+	struct fuse_file_info fi;
+	int answer;
+	struct dir_open *next;
+};
+
+/* Each listing uses O_DIRECTORY, and must not get in the way of a lock at home. */
+static void reply_opendir(fuse_req_t req, const struct node *n, const struct fuse_file_info *fi)
+{
+	struct homefs *fs = homefs_of(req);
+	const bool may_lock = !(fi->flags & O_DIRECTORY) && n->path && !callers_is_outsider(fs);
+	_cleanup_close_ int answer = may_lock ? lock_opens_announce(fs->layers, n->path, n->ino) :
+						-1;
+	struct dir_open *o = answer < 0 ? NULL : malloc(sizeof(*o));
+
+	if (!o) {
+		fuse_reply_open(req, fi);
+		return;
+	}
+	*o = (struct dir_open){ .req = req, .fi = *fi, .answer = TAKE_FD(answer) };
+	LL_APPEND(fs->dir_opens, o);
+}
+
+/* The mirror answers them in their order. */
+void names_resume_opens(struct homefs *fs)
+{
+	while (fs->dir_opens &&
+	       poll(&(struct pollfd){ .fd = fs->dir_opens->answer, .events = POLLIN }, 1, 0) > 0) {
+		_cleanup_free_ struct dir_open *o = fs->dir_opens;
+
+		fs->dir_opens = o->next;
+		fuse_reply_open(o->req, &o->fi);
+		close(o->answer);
+	}
+}
+
 static void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct msg_home_file_req check = { .op = FILE_ACCESS, .mode = R_OK };
@@ -390,7 +431,7 @@ static void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 	if (r)
 		reply_error(req, -r);
 	else
-		dir_opens_reply(req, n, fi);
+		reply_opendir(req, n, fi);
 }
 
 /* The offsets are home's own, so a listing continues after a move. */

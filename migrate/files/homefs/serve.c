@@ -219,7 +219,7 @@ static int work(struct homefs *fs, uint64_t *tick_ms)
 		watching_work(fs);
 	waiting_resume(fs);
 	holes_resume(fs);
-	dir_opens_resume(fs);
+	names_resume_opens(fs);
 	sleep_ms = watching_work(fs);
 	if (copies_step(fs))
 		return 0;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "migrate/move/load_closed.h"
+#include "migrate/dump/closed_appends.h"
 
 #include <fcntl.h>
 #include <libgen.h>
@@ -69,22 +69,22 @@ static int search_beside(void *ctx, ProtobufCMessage *msg)
 	DIR_FOREACH(dir, e) {
 		if (has_appended(s, dirfd(dir), e->d_name)) {
 			path_join_into(s->path, path, e->d_name);
-			return LOAD_CLOSED_APPENDED;
+			return CLOSED_APPENDS_FOUND;
 		}
 	}
 	return private_set(&s->seen, &(struct wire_pfile){ path, "", S_IFDIR });
 }
 
-int load_closed_check(const struct load_files *all, struct wire_blob open, const char *restored,
-		      char ret_path[PATH_MAX])
+int closed_appends_find(const char *images, struct wire_blob open, const char *restored,
+			char ret_path[PATH_MAX])
 {
-	struct search s = { all->author, reset_load_date(all->images_path), open, restored,
+	struct search s = { reset_load_author(images), reset_load_date(images), open, restored,
 			    .path = ret_path };
 	int r;
 
-	if (all->author == AUTHOR_NONE || all->is_forced || all->is_supervised)
+	if (s.author == AUTHOR_NONE)
 		return 0;
-	r = image_edit(all->images_path, "files.img", &file_entry__descriptor, search_beside, &s);
+	r = image_edit(images, "files.img", &file_entry__descriptor, search_beside, &s);
 	private_clear(&s.seen);
 	return r;
 }

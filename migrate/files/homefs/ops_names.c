@@ -379,7 +379,6 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
 
 /* ---- directories ---- */
 
-/* cfs-migrated opens a fixed directory for its requests, also while home does not answer. */
 /* It waits for the lock mirror (lock_opens.h). */
 struct dir_open {
 	fuse_req_t req;
@@ -418,6 +417,7 @@ void names_resume_opens(struct homefs *fs)
 	}
 }
 
+/* cfs-migrated opens a fixed directory for its requests, also while home does not answer. */
 static void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct msg_home_file_req check = { .op = FILE_ACCESS, .mode = R_OK };
